@@ -30,6 +30,8 @@ export interface MemberStatus {
   readonly whyWaiting?: string | null;
   /** Why the CORRUPT alarm affects this member, or null if it does not. Older releases omit this field. */
   readonly whyCorrupt?: string | null;
+  /** The error that stopped the member's registers, or null. */
+  readonly registersFailure?: string | null;
   /** Whether the member's disk is stalled. Older releases omit this field. */
   readonly isDiskStalled?: boolean;
   /**

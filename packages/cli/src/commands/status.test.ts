@@ -60,6 +60,7 @@ test('status --json has exactly the documented fields, even for stopped members'
         pid: 100,
         whyNoSpace: null,
         whyCorrupt: null,
+        registersFailure: null,
         whyWaiting: null,
         isDiskStalled: false,
         rulesVersion: 1,
@@ -78,6 +79,7 @@ test('status --json has exactly the documented fields, even for stopped members'
         pid: null,
         whyNoSpace: null,
         whyCorrupt: null,
+        registersFailure: null,
         whyWaiting: null,
         isDiskStalled: false,
         rulesVersion: null,
@@ -153,4 +155,9 @@ test('treats an invalid status as no response', () => {
 test('the table says what a member waits for', () => {
   const row = toStatusRow(memberEntry('m1', 100), { ...leader, whyWaiting: 'It waits for its admission.' }, voters(5));
   expect(formatStatusTable([row])).toContain('m1: It waits for its admission.');
+});
+
+test('names the cause of failed registers below the table', () => {
+  const row = toStatusRow(memberEntry('m1', 100), { ...leader, registersFailure: 'EIO' }, voters(5));
+  expect(formatStatusTable([row])).toContain('the registers of m1 have failed: EIO');
 });

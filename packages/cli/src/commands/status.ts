@@ -29,8 +29,10 @@ export interface StatusRow {
   readonly whyNoSpace: string | null;
   /** The reason for the member's CORRUPT alarm. Null if it has no such alarm or is unreachable. */
   readonly whyCorrupt: string | null;
-  /** What a member that is not part of the cluster yet waits for. */
+  /** What the member waits for, such as its admission or file descriptors. */
   readonly whyWaiting: string | null;
+  /** The error that stopped the member's registers. Null if they work, or if the member is unreachable. */
+  readonly registersFailure: string | null;
   readonly isDiskStalled: boolean;
   /**
    * The state-machine version that the cluster has agreed on. Null if the member is unreachable, or if it runs Polder's
@@ -69,6 +71,7 @@ export function toStatusRow(
       whyNoSpace: null,
       whyCorrupt: null,
       whyWaiting: null,
+      registersFailure: null,
       isDiskStalled: false,
       rulesVersion: null,
     };
@@ -91,6 +94,7 @@ export function toStatusRow(
     whyNoSpace: status.whyNoSpace ?? null,
     whyCorrupt: status.whyCorrupt ?? null,
     whyWaiting: status.whyWaiting ?? null,
+    registersFailure: status.registersFailure ?? null,
     isDiskStalled: status.isDiskStalled ?? false,
     rulesVersion: status.rulesVersion ?? null,
   };
@@ -130,7 +134,8 @@ export function formatStatusTable(rows: readonly StatusRow[]): string {
       cell(row.pid),
     ]),
   );
-  const alarms = rows.flatMap(({ name, whyNoSpace, whyCorrupt, whyWaiting }) => [
+  const alarms = rows.flatMap(({ name, whyNoSpace, whyCorrupt, whyWaiting, registersFailure }) => [
+    ...(registersFailure === null ? [] : [`the registers of ${name} have failed: ${registersFailure}`]),
     ...(whyWaiting === null ? [] : [`${name}: ${whyWaiting}`]),
     ...(whyCorrupt === null ? [] : [`${name} has the alarm CORRUPT: ${whyCorrupt}`]),
     ...(whyNoSpace === null ? [] : [`${name} rejects writes: ${whyNoSpace}`]),

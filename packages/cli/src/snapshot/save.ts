@@ -1,6 +1,7 @@
-import { createHash, randomBytes } from 'node:crypto';
-import { open, rename, rm } from 'node:fs/promises';
+import { createHash } from 'node:crypto';
+import { open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { checkRoom, withTemporaryFile } from '@polder/server/internal';
 import { createMemberClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, isLeader } from '../cluster/member-http.ts';
@@ -23,20 +24,19 @@ export async function saveSnapshot(
   terminal: Terminal,
 ): Promise<void> {
   const { name, url } = await chooseSource(cluster, member);
-  const tempPath = `${file}.${randomBytes(4).toString('hex')}.part`;
   try {
-    const sha256 = await download(url, tempPath);
-    const { revision, keys, fileBytes, registers } = await inspectSnapshot(tempPath);
-    await rename(tempPath, file);
-    await syncDirectory(dirname(file));
-    terminal.progress(`${file}: ${pluralize(keys, 'key')} at revision ${revision}, ${fileBytes} bytes, from ${name}`);
-    terminal.progress(describeRegisters(registers));
-    terminal.data(sha256);
+    await withTemporaryFile(file, async (tempPath) => {
+      const sha256 = await download(url, tempPath);
+      const { revision, keys, fileBytes, registers } = await inspectSnapshot(tempPath);
+      await rename(tempPath, file);
+      await syncDirectory(dirname(file));
+      terminal.progress(`${file}: ${pluralize(keys, 'key')} at revision ${revision}, ${fileBytes} bytes, from ${name}`);
+      terminal.progress(describeRegisters(registers));
+      terminal.data(sha256);
+    });
   } catch (error) {
     if (error instanceof CommandError) throw error;
     throw new CommandError(ExitCode.failure, `No backup was made from ${name}: ${messageOf(error)}`, { cause: error });
-  } finally {
-    await rm(tempPath, { force: true });
   }
 }
 
@@ -99,6 +99,7 @@ async function streamToFile(url: string, tempPath: string, signal: AbortSignal, 
     for await (const bytes of response.body as AsyncIterable<Uint8Array>) {
       onBytes();
       hash.update(bytes);
+      await checkRoom(dirname(tempPath), bytes.length);
       await handle.writeFile(bytes);
     }
     await handle.sync();

@@ -1,4 +1,5 @@
 /** Builds, starts and stops the parts of one member, whatever its state machine. */
+
 import {
   type AnyDriver,
   type ByzantineFault,
@@ -12,6 +13,7 @@ import { asError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { FileDisk } from '../storage/disk/file-disk.ts';
 import { realFileSystem } from '../storage/disk/file-system.ts';
+import type { DiskShortage } from '../storage/disk/shortage-retrier.ts';
 import type { StorageUsage } from '../storage/lmdb-storage.ts';
 import { MemoryDisk } from '../storage/memory-disk.ts';
 import { NO_BACKUP, readBackupId } from '../storage/restore/backup-id.ts';
@@ -271,6 +273,11 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   /** Returns the state machine's disk usage, or null if it uses no files. */
   usage(): StorageUsage | null {
     return this.#machineBinding.usage?.() ?? null;
+  }
+
+  /** What the log or a snapshot is waiting for, or null. */
+  get diskShortage(): DiskShortage | null {
+    return this.#disk.shortage;
   }
 
   get events(): MemberEvents {

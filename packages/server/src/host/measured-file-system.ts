@@ -9,8 +9,6 @@ const LOG_SEGMENT = /\.wal$/;
 export class DiskMeter {
   readonly logSyncSeconds = new Histogram(DISK_BUCKETS);
   logBytesWritten = 0;
-  /** Whether the last write to the log failed for lack of space. */
-  isFull = false;
   readonly #nowUs: () => number;
 
   constructor(nowUs: () => number) {
@@ -36,11 +34,7 @@ export class DiskMeter {
         return written;
       },
       write: async (bytes, offset, length) => {
-        const result = await file.write(bytes, offset, length).catch((error: NodeJS.ErrnoException) => {
-          this.isFull = error.code === 'ENOSPC' || error.code === 'EDQUOT';
-          throw error;
-        });
-        this.isFull = false;
+        const result = await file.write(bytes, offset, length);
         this.logBytesWritten += result.bytesWritten;
         return result;
       },

@@ -2,21 +2,30 @@
  * Errors of a member that is running but cannot serve. Their code is `NoLeader`, which makes clients try another
  * member.
  */
+
 import type { DriverStatus, Rejection } from '@polder/core';
 import { noQuorumError, OperationError, rejectionError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
+import type { DiskShortage } from '../storage/disk/shortage-retrier.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
 import { PARTLY_RESTORED_MESSAGE, type RestoreGuard } from './membership/restore-guard.ts';
 
 export interface MemberState {
   readonly restoreGuard: RestoreGuard;
   readonly clusterMembers: ClusterMembers;
+  readonly diskShortage: DiskShortage | null;
   status(): DriverStatus;
   leader(): MemberAddresses | null;
 }
 
 export const DISK_STALLED_MESSAGE =
   'the disk of this member has stalled: a write has not completed for several seconds';
+
+const STALL_CAUSES = {
+  noSpace: 'The disk of this member is full',
+  noResources: 'This member has run out of file descriptors or memory',
+  unknown: 'The disk of this member has stalled',
+};
 
 export const REPAIRING_MESSAGE = 'the data of this member is damaged, and is being repaired from the leader';
 
@@ -38,16 +47,17 @@ export function repairingError(): OperationError {
  * The driver also rejects requests with `NoLeader` during a repair or a disk stall. Returns an error that names that
  * cause, or null if neither applies.
  */
-function findNotServingError({ isRepairing, isDiskStalled }: DriverStatus): OperationError | null {
+function findNotServingError(member: MemberState): OperationError | null {
+  const { isRepairing, isDiskStalled } = member.status();
   if (isRepairing) return repairingError();
   if (!isDiskStalled) return null;
-  const message = 'The disk of this member has stalled, so nothing was changed. Ask another member.';
+  const message = `${STALL_CAUSES[member.diskShortage?.type ?? 'unknown']}, so nothing was changed. Ask another member.`;
   return new OperationError('NoLeader', 'notApplied', message);
 }
 
 /** Returns the most specific error for a request that the driver rejected. */
 export function explainRejection(member: MemberState, reason: Rejection): OperationError {
-  const notServingError = reason === 'NoLeader' ? findNotServingError(member.status()) : null;
+  const notServingError = reason === 'NoLeader' ? findNotServingError(member) : null;
   return notServingError ?? explainError(member, rejectionError(reason, member.leader()));
 }
 
@@ -63,6 +73,8 @@ function explainError(member: MemberState, error: OperationError): OperationErro
   return member.clusterMembers.explainError(isUnregistered ? unregisteredError() : error);
 }
 
-export function explainWaiting({ restoreGuard, clusterMembers }: MemberState): string | null {
+export function explainWaiting({ restoreGuard, clusterMembers, diskShortage }: MemberState): string | null {
+  // A lack of space has its own alarm.
+  if (diskShortage?.type === 'noResources') return diskShortage.reason;
   return restoreGuard.isWaiting ? PARTLY_RESTORED_MESSAGE : clusterMembers.whyWaiting;
 }

@@ -1,10 +1,11 @@
-import { randomBytes } from 'node:crypto';
 import { renameSync, statSync } from 'node:fs';
-import { rm, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { abortError, asReadError, OperationError, timeoutError } from '../base/errors.ts';
+import { checkRoom } from '../storage/disk/free-space.ts';
 import { syncDirectory, syncFile } from '../storage/disk/sync-directory.ts';
+import { withTemporaryFile } from '../storage/disk/temporary-files.ts';
 import type { SqliteMachine } from './machine/machine.ts';
 import { type JobOptions, Subprocess } from './subprocess/subprocess.ts';
 
@@ -24,23 +25,24 @@ export async function writeBackup(
     if (signal?.aborted === true) throw abortError(signal, false);
     if (SYSTEM_CLOCK.nowMs() > deadlineMs) throw asReadError(timeoutError());
   });
-  const tempPath = `${target}.${randomBytes(4).toString('hex')}.part`;
-  const subprocess = new Subprocess();
-  try {
-    await writeFile(tempPath, '', { mode: 0o600, flag: 'wx' });
-    await subprocess.run(
-      { type: 'backup', path: machine.path, target: tempPath },
-      { signal, timeoutMs: deadlineMs - SYSTEM_CLOCK.nowMs() },
-    );
-    await syncFile(tempPath);
-    // Another backup may have created the target file meanwhile.
-    assertTargetIsUnused(target);
-    renameSync(tempPath, target);
-    await syncDirectory(dirname(target));
-  } finally {
-    await subprocess.close();
-    for (const suffix of ['', '-journal']) await rm(`${tempPath}${suffix}`, { force: true });
-  }
+  await checkRoom(dirname(target), machine.replica.pageCount * machine.replica.pageSize);
+  await withTemporaryFile(target, async (tempPath) => {
+    const subprocess = new Subprocess();
+    try {
+      await writeFile(tempPath, '', { mode: 0o600, flag: 'wx' });
+      await subprocess.run(
+        { type: 'backup', path: machine.path, target: tempPath },
+        { signal, timeoutMs: deadlineMs - SYSTEM_CLOCK.nowMs() },
+      );
+      await syncFile(tempPath);
+      // Another backup may have created the target file meanwhile.
+      assertTargetIsUnused(target);
+      renameSync(tempPath, target);
+      await syncDirectory(dirname(target));
+    } finally {
+      await subprocess.close();
+    }
+  });
 }
 
 /**

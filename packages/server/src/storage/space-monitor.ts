@@ -14,6 +14,8 @@ export interface SpaceMonitorOptions {
   readonly quotaBytes: number;
   /** Returns whether the store's last write failed because the disk was full. */
   readonly storeIsFull: () => boolean;
+  /** Returns whether a log is waiting for space. Under a disk quota, free space does not show that. Default: never. */
+  readonly isLogFull?: () => boolean;
   /** Returns whether a client has stopped writes with etcd's alarm. Default: never. */
   readonly isAlarmed?: () => boolean;
   /** Returns whether the member is replacing its damaged store. Default: never. */
@@ -53,6 +55,7 @@ const QUOTA_RESUME_FRACTION = 0.95;
 
 const DISK_FULL_REASON = 'the disk is nearly full; free some space';
 const STORE_FULL_REASON = 'the store’s last write found no space on the disk; free some space';
+const LOG_FULL_REASON = 'the disk is full, and the log is waiting; free some space';
 const ALARM_REASON = 'a client raised the alarm NOSPACE; end it with "etcdctl alarm disarm"';
 
 /** Admits or rejects requests by the available space, and reports when space runs out or becomes available again. */
@@ -113,6 +116,7 @@ export class SpaceMonitor {
   get shortageReason(): string | null {
     const { usedBytes, quotaBytes, storeIsFull } = this.#options;
     if (this.#isDiskLow) return DISK_FULL_REASON;
+    if (this.#options.isLogFull?.() === true) return LOG_FULL_REASON;
     if (storeIsFull()) return STORE_FULL_REASON;
     return usedBytes() >= quotaBytes ? quotaReachedReason(quotaBytes) : null;
   }

@@ -284,7 +284,7 @@ export class MemberStore implements Store {
       isCutOff: isQuorumUnreachable,
       isDiskStalled,
       isRepairing,
-      isDiskFull: host.telemetry.disk.isFull,
+      isDiskFull: host.diskShortage?.type === 'noSpace',
       whyWaiting: leader === 0 ? explainWaiting(host) : null,
       catchUp: host.catchUp.state,
       commitIndex,

@@ -59,7 +59,7 @@ export interface StoreStatus {
   readonly isDiskFull: boolean;
   /** Whether this member is replacing its corrupt store. The other values then describe an empty store. */
   readonly isRepairing: boolean;
-  /** What a member without a leader waits for: its admission, or the restore of its peers. Otherwise null. */
+  /** What the member waits for: its admission, the restore of its peers, or descriptors or memory. Otherwise null. */
   readonly whyWaiting: string | null;
   /** Progress of catching up after startup. Until it is `done`, the member's data may date from its last shutdown. */
   readonly catchUp: CatchUpState;

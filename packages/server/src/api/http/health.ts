@@ -38,7 +38,10 @@ export async function serveHealth(
   const corruptionReason = query.getAll('exclude').includes('CORRUPT') ? null : await checkCorruption(context);
   const alarm = corruptionReason ?? (query.getAll('exclude').includes('NOSPACE') ? null : checkNoSpaceAlarm(context));
   const check = query.get('serializable') === 'true' ? checkSerializableRead : checkLinearizableRead;
-  const reason = checkRepair(context) ?? (await checkDiskStall(context)) ?? (await check(context)) ?? alarm;
+  const failure = checkRepair(context) ?? (await checkDiskStall(context)) ?? (await check(context));
+  // A full disk also makes reads and repairs wait, so it must not be hidden by them.
+  const isBlockedBySpace = failure !== null && alarm !== null && corruptionReason === null;
+  const reason = isBlockedBySpace ? `${alarm}; ${failure}` : (failure ?? alarm);
   if (reason === null) context.healthCounters.successes++;
   else context.healthCounters.failures++;
   if (reason === null) sendJson(response, 200, { health: 'true', reason: describeMinorProblems(context) });
@@ -128,8 +131,8 @@ function checkNoSpaceAlarm({ store }: HealthContext): string | null {
  * the member could not start on a full disk.
  */
 async function checkDiskStall({ store }: HealthContext): Promise<string | null> {
-  const { isDiskStalled, isDiskFull } = store.status();
-  return isDiskStalled && !isDiskFull ? DISK_STALLED_MESSAGE : null;
+  const { isDiskStalled, isDiskFull, whyWaiting } = store.status();
+  return isDiskStalled && !isDiskFull ? (whyWaiting ?? DISK_STALLED_MESSAGE) : null;
 }
 
 function checkRepair({ store }: HealthContext): string | null {

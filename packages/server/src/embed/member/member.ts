@@ -40,7 +40,7 @@ import { RegistersClient } from '../../registers/registers-client.ts';
 import { findInitialMembers, RegistersService } from '../../registers/registers-service.ts';
 import { checkRegistersSettings, type RegistersSettings } from '../../registers/settings.ts';
 import { LmdbStorage } from '../../storage/lmdb-storage.ts';
-import { DEFAULT_QUOTA_BYTES, SpaceMonitor } from '../../storage/space-monitor.ts';
+import { DEFAULT_QUOTA_BYTES, SpaceMonitor, type SpaceMonitorOptions } from '../../storage/space-monitor.ts';
 import { DAMAGED_STORE } from '../../storage/store-name.ts';
 import { IntegrityMonitor, isDamaged } from '../../store/integrity/integrity-monitor.ts';
 import { LeaseKeeper } from '../../store/lease/lease-keeper.ts';
@@ -200,6 +200,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
   const integrity = new IntegrityMonitor(host, alarms.corruption);
   const space: SpaceMonitor = createSpaceMonitor(host, options, environment, {
     registersBytes: () => registersService?.usage.liveBytes ?? 0,
+    isLogFull: () => host.diskShortage?.type === 'noSpace' || registersService?.isDiskFull === true,
     isAlarmed: () => alarms.isNoSpaceRaised,
   });
   try {
@@ -310,7 +311,10 @@ function createSpaceMonitor(
   host: KvHost,
   { consensus, quotaBytes = protocolOf(consensus).signs ? PBFT_QUOTA_BYTES : DEFAULT_QUOTA_BYTES }: MemberOptions,
   { space: spaceOverrides }: MemberEnvironment,
-  { registersBytes, isAlarmed }: { readonly registersBytes: () => number; readonly isAlarmed: () => boolean },
+  {
+    registersBytes,
+    ...conditions
+  }: { readonly registersBytes: () => number } & Pick<SpaceMonitorOptions, 'isAlarmed' | 'isLogFull'>,
 ): SpaceMonitor {
   const { dataDirectory = null, logger } = host.options;
   let storeBytes = 0;
@@ -324,7 +328,7 @@ function createSpaceMonitor(
     unwrittenBytes: () => (host.machine instanceof DurableKvStateMachine ? host.machine.overlayBytes : 0),
     quotaBytes,
     storeIsFull: () => host.status().storeIsFull,
-    isAlarmed,
+    ...conditions,
     onFull: (reason) =>
       reason === null ? logger.info('writes are accepted again') : logger.warn(`this member rejects writes: ${reason}`),
     isRepairing: () => host.status().isRepairing,

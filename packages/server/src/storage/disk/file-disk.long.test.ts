@@ -437,3 +437,17 @@ test('a second process cannot lock the directory until the first process dies', 
   await openDisk(path);
   expect((await spawnLockHolder(path)).line).toContain(`in use by process ${process.pid}.`);
 });
+
+test('opening a directory deletes temporary files, and keeps complete snapshots', async () => {
+  await (await openDisk(root)).close();
+  for (const name of ['snapshot.part', 'snapshot.arriving', 'store-0-0.defrag', 'snapshot-1'])
+    writeFileSync(join(root, name), 'x');
+  expect(await run(await openDisk(root), [{ type: 'list' }])).toEqual([[0, { type: 'names', names: ['snapshot-1'] }]]);
+});
+
+test('a flipped bit in the format number is damage, not another version', async () => {
+  await (await openDisk(root)).close();
+  const path = join(root, 'identity.json');
+  writeFileSync(path, readFileSync(path, 'utf8').replace('"formatVersion":2', '"formatVersion":3'));
+  await expect(openDisk(root)).rejects.toMatchObject({ code: 'CorruptIdentity' });
+});

@@ -48,7 +48,8 @@ class LockContender {
       await chmod(join(this.#directory, this.#tempName), 0o600);
       ownNumber = await this.#claimNumber();
     } finally {
-      await unlink(join(this.#directory, this.#tempName));
+      // A failure here must not leak the listening socket, which would hold the lock until the process ends.
+      await unlink(join(this.#directory, this.#tempName)).catch(() => undefined);
       if (ownNumber === null) await closeServer(server);
     }
     if (ownNumber === null) return null;
