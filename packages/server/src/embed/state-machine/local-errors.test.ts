@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { startReplicated } from './replicated.ts';
 
 test('a system error in apply stops the member without a rerun, and without advice to skip the entry', async () => {
-  const apply = vi.fn((_: number): null => {
+  const apply = vi.fn<(command: number) => null>(() => {
     throw new Error('cannot save', { cause: { code: 'ENOSPC', syscall: 'write' } });
   });
   const member = await startReplicated({

@@ -107,8 +107,11 @@ export class Shadow {
       shadowPages = this.#readPages(pages[0]?.[0] ?? 1, pages.length);
     } catch (error) {
       if (classifyError(error) !== 'damage') throw error;
-      // Rewriting an unreadable sector makes the disk remap it.
-      return pages.map(([pageNumber]) => pageNumber);
+      // The first failure is reported. The retry rewrites the pages, which makes the disk remap an unreadable sector.
+      const pageNumbers = pages.map(([pageNumber]) => pageNumber);
+      if (pageNumbers.every((pageNumber) => this.#stalePages.has(pageNumber))) return pageNumbers;
+      this.markStale(pageNumbers);
+      throw error;
     }
     const isEqual = (page: Uint8Array, index: number): boolean =>
       shadowPages.compare(page, 0, pageSize, index * pageSize, (index + 1) * pageSize) === 0;
