@@ -29,6 +29,10 @@ const STALL_CAUSES = {
 
 export const REPAIRING_MESSAGE = 'the data of this member is damaged, and is being repaired from the leader';
 
+const SUSPECT_LOG_MESSAGE =
+  "There is no leader, and the end of this member's log was truncated, so its vote counts only if every voter votes. " +
+  'Start all members. If one is lost for good, see --trust-log.';
+
 export const FIRST_START_HINT =
   'the first start of a cluster needs 3 of 3 members, or 4 of 5. A joining member waits until it is added';
 
@@ -73,8 +77,10 @@ function explainError(member: MemberState, error: OperationError): OperationErro
   return member.clusterMembers.explainError(isUnregistered ? unregisteredError() : error);
 }
 
-export function explainWaiting({ restoreGuard, clusterMembers, diskShortage }: MemberState): string | null {
+export function explainWaiting(member: MemberState): string | null {
+  const { restoreGuard, clusterMembers, diskShortage } = member;
   // A lack of space has its own alarm.
   if (diskShortage?.type === 'noResources') return diskShortage.reason;
-  return restoreGuard.isWaiting ? PARTLY_RESTORED_MESSAGE : clusterMembers.whyWaiting;
+  if (restoreGuard.isWaiting) return PARTLY_RESTORED_MESSAGE;
+  return clusterMembers.whyWaiting ?? (member.status().isLogSuspect === true ? SUSPECT_LOG_MESSAGE : null);
 }

@@ -2,6 +2,7 @@ import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, startClusterOf, track } from '@polder/test-support/in-process-cluster';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, expect, it } from 'vitest';
 import { type MemberOptions, startMember } from '../index.ts';
 
@@ -29,3 +30,12 @@ it.each(['raft', 'paxos'] as const)(
     await Promise.all(reads);
   },
 );
+
+it('a member with a torn log and no leader says in /health what it waits for', async () => {
+  const members = await loopbackMembers(3);
+  const options = { name: 'm1', members, dataDirectory: temporaryDirectory() };
+  await (await startMember(options)).close();
+  appendFileSync(join(options.dataDirectory, 'log-1.wal'), 'torn');
+  const { clientUrl } = await track(startMember(options));
+  expect(await (await fetch(`${clientUrl}/health`)).text()).toContain('--trust-log');
+});
