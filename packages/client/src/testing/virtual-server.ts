@@ -23,6 +23,7 @@ import type {
 import type { TimerClock } from './virtual-clock.ts';
 
 export class VirtualServer {
+  maxRequestBytes = Number.POSITIVE_INFINITY;
   readonly #clock: TimerClock;
   readonly #machine = new KvStateMachine();
   readonly #watches = new Watches(this.#machine);
@@ -46,7 +47,8 @@ export class VirtualServer {
   }
 
   execute(request: KvRequest): KvResult {
-    return this.#apply(encodeKvRequest(request));
+    const command = encodeKvRequest(request);
+    return command.length > this.maxRequestBytes ? { type: 'error', code: 'requestTooLarge' } : this.#apply(command);
   }
 
   query(request: KvRequest): KvResult {
@@ -159,6 +161,12 @@ export class VirtualProcess implements EmbeddedMember {
       if (this.#pause === pause) this.#pause = null;
     });
     this.#pause = pause;
+  }
+
+  /** Imitates a computation: the caller and its microtasks continue before any timer or response of the process. */
+  block(ms: number): Promise<void> {
+    this.pause(ms + 1);
+    return this.#clock.sleep(ms);
   }
 
   /** Pauses the process forever. Requests in flight may still be applied. */

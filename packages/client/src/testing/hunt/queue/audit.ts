@@ -121,7 +121,7 @@ export class Auditor {
     }
     // Failed jobs keep their keys. Discard those jobs, so that any remaining key without a lease is a leak.
     for (const { id } of await queue.failed()) await queue.discard(id);
-    const { entries } = await store.range({ prefix: 'queues/' });
+    const { entries } = await store.range({ prefix: `queues/${QUEUE_NAME}/` });
     const leftoverKeys = entries.filter(({ lease }) => lease === 0n).map(({ key }) => JSON.stringify(key));
     if (leftoverKeys.length > 0) throw new Violation('Q12', `These keys remain: ${leftoverKeys.join(', ')}.`, null);
   }

@@ -90,6 +90,8 @@ export class ModelJob {
    * allows both, so that a call by id has only one possible target.
    */
   idReservedFor: 'operator' | 'replace' | null = null;
+  /** When a replacement of the job was confirmed. */
+  replacedMs: number | null = null;
   /** Whether another job with the same id may exist. */
   sharesId = false;
   /**

@@ -1,5 +1,4 @@
 /** Adds jobs in every way that the queue offers. */
-import { DEFAULT_LIMITS } from '@polder/core/kv';
 import type { Condition, Operation } from '../../../store/operations.ts';
 import type { AddOptions } from '../../../store/types.ts';
 import type { ClientError } from '../../../support/error.ts';
@@ -15,7 +14,6 @@ const UNUSUAL_PAYLOADS: readonly unknown[] = [
   { id: 1, key: 2, value: 3 },
   'x'.repeat(3_000),
 ];
-const MAX_REQUEST_BYTES = DEFAULT_LIMITS.requestBytes;
 const MAX_BATCH = 8;
 /** How many times a failed add is retried if the job has an id. */
 const MAX_RETRIES = 3;
@@ -38,6 +36,7 @@ export class Producer {
       await this.#process.clock.sleep(random.between(1, 2 * settings.addEveryMs), stopSignal);
       if (stopSignal.aborted) return;
       if (this.#simulation.shouldUse('addAll', 0.25)) await this.addAll(random.between(2, MAX_BATCH));
+      else if (this.#simulation.shouldUse('failingBulkAdds', 0.1)) await this.#addAllAfterFailure();
       else if (this.#simulation.shouldUse('transactions', 0.3))
         await this.#addInTransaction(random.pick([1, 1, 2, 3, 3, 20]));
       else if (this.#simulation.shouldUse('replace', 0.4)) await this.#replace();
@@ -49,8 +48,11 @@ export class Producer {
   async #add(): Promise<void> {
     const { random } = this.#simulation;
     const plan = this.#createPlan();
-    const largeBytes = random.pick([600_000, MAX_REQUEST_BYTES - random.between(0, 60_000)]);
-    const extraData = this.#simulation.shouldUse('largeValues', 0.05) ? 'x'.repeat(largeBytes) : plan.extraData;
+    const { maxRequestBytes } = this.#simulation.settings;
+    const largeBytes = Math.floor(maxRequestBytes * random.pick([0.4, 1 - random.between(0, 100) / 1_000]));
+    const isLarge =
+      this.#simulation.shouldUse('largeValues', 0.05) || (maxRequestBytes < 100_000 && random.chance(0.3));
+    const extraData = isLarge ? 'x'.repeat(largeBytes) : plan.extraData;
     const job = this.#createJob('add', { ...plan, extraData });
     for (let retries = 0; retries <= (job.plan.id === undefined ? 0 : MAX_RETRIES); retries++) {
       const storedState = retries === 0 ? 'no' : job.stored;
@@ -72,6 +74,22 @@ export class Producer {
       );
       if (addedCount !== count)
         this.#simulation.reportViolation('Q1', `addAll reports ${addedCount} of ${count} jobs as new.`);
+    });
+  }
+
+  /** Lets a bulk add fail at one of its jobs, and then repeats the whole call, as its error advises. */
+  async #addAllAfterFailure(): Promise<void> {
+    const { random, settings } = this.#simulation;
+    const { queue } = this.#process;
+    const jobs = this.#createBatch(MAX_BATCH, 'addAll, twice', true);
+    const inputs = jobs.map((job) => ({ value: job.value, ...toAddOptions(job) }));
+    const defect = random.chance(0.5) ? { value: 'x'.repeat(settings.maxRequestBytes) } : { concurrency: 0 };
+    const failing = random.pick(inputs);
+    // A discarded job would free its id between the two calls.
+    for (const job of jobs) job.hasDuplicate = true;
+    await this.#trackAdd(jobs, false, async () => {
+      await queue.addAll(inputs.map((input) => (input === failing ? { ...input, ...defect } : input))).catch(() => 0);
+      await queue.addAll(inputs);
     });
   }
 
@@ -127,7 +145,9 @@ export class Producer {
       job.id !== undefined &&
       job.idReservedFor !== 'operator' &&
       !replacingIds.has(job.id);
-    const candidates = jobs.filter(isReplaceable).slice(-4);
+    const replaceable = jobs.filter(isReplaceable);
+    const running = replaceable.filter(({ attempts }) => attempts.at(-1)?.endedMs === null);
+    const candidates = [...replaceable.slice(-4), ...running];
     if (candidates.length === 0) return;
     const { id, plan } = simulation.random.pick(candidates);
     const earlierJobs = jobs.filter((job) => job.id === id && job.stored !== 'no');
@@ -141,8 +161,6 @@ export class Producer {
       `${this.#process.name} replaces id ${JSON.stringify(id)} by ${job.name}, after ${job.plan.afterMs}`,
       job,
     );
-    // The specification does not define where a replacement is placed in the order of its group.
-    job.mayBeReordered = true;
     for (const each of [...earlierJobs, job]) Object.assign(each, { idReservedFor: 'replace', sharesId: true });
     for (const target of targets) target.removed = 'maybe';
     replacingIds.add(id);
@@ -150,7 +168,8 @@ export class Producer {
       const { isNew } = await this.#process.queue.add(job.value, { ...toAddOptions(job), replace: true });
       simulation.log(`the replacement by ${job.name} resolves with isNew ${isNew}`);
       const isUnambiguous = earlierJobs.every((each) => each.removed === 'yes' || each === targets[0]);
-      for (const target of targets) target.removed = isNew ? 'no' : isUnambiguous ? 'yes' : 'maybe';
+      for (const target of targets) target.removed = !isNew && isUnambiguous ? 'yes' : 'maybe';
+      for (const earlier of earlierJobs) earlier.replacedMs ??= simulation.nowMs;
       replacingIds.delete(id);
     });
   }
@@ -179,7 +198,8 @@ export class Producer {
       return true;
     } catch (error) {
       const { code, outcome, message } = error as Partial<ClientError>;
-      const isTooLarge = code === 'TooLarge' && jobs.some(({ json }) => json.length > MAX_REQUEST_BYTES / 2);
+      const isTooLarge =
+        code === 'TooLarge' && jobs.some(({ json }) => json.length > simulation.settings.maxRequestBytes / 2);
       if (outcome === undefined || (process.isFaultFreeSince(calledMs) && !isTooLarge)) {
         simulation.reportViolation('Q10', `An add fails without a fault: ${message}`, jobs[0]);
       }
@@ -200,11 +220,11 @@ export class Producer {
     }
   }
 
-  #createBatch(count: number, addedVia: string): ModelJob[] {
+  #createBatch(count: number, addedVia: string, needsIds = false): ModelJob[] {
     const { random, settings } = this.#simulation;
     const burstGroup =
       settings.groups.length > 0 && random.chance(settings.burstShare) ? random.pick(settings.groups) : undefined;
-    const jobs = Array.from({ length: count }, () => this.#createJob(addedVia, this.#createPlan(burstGroup)));
+    const jobs = Array.from({ length: count }, () => this.#createJob(addedVia, this.#createPlan(burstGroup, needsIds)));
     for (const job of jobs) job.batch = jobs;
     return jobs;
   }
@@ -216,7 +236,7 @@ export class Producer {
     return job;
   }
 
-  #createPlan(burstGroup?: Group): JobPlan {
+  #createPlan(burstGroup?: Group, needsId = false): JobPlan {
     const simulation = this.#simulation;
     const { random, settings } = simulation;
     const isKeyed = settings.groups.length > 0 && random.chance(settings.keyedShare);
@@ -228,11 +248,12 @@ export class Producer {
       limit: group === null ? undefined : random.pick(group.limits),
       priority: group?.priority ?? (simulation.hasFeature('priorities') ? random.pick(PRIORITIES) : 'normal'),
       afterMs: simulation.shouldUse('longDelays', 0.1) ? HOUR_MS : shortDelayMs,
-      id: simulation.shouldUse('ids', 0.6)
-        ? simulation.hasFeature('oddInput')
-          ? unusualName(serial)
-          : `id${serial}`
-        : undefined,
+      id:
+        needsId || simulation.shouldUse('ids', 0.6)
+          ? simulation.hasFeature('oddInput')
+            ? unusualName(serial)
+            : `id${serial}`
+          : undefined,
       extraData: simulation.shouldUse('oddInput', 0.5) ? random.pick(UNUSUAL_PAYLOADS) : undefined,
     };
   }

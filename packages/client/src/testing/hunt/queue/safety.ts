@@ -4,6 +4,8 @@ import type { Invariant, Simulation } from './simulation.ts';
 
 /** The maximum time that a fault-free worker needs to notice that its job was cancelled. */
 const MAX_CANCEL_DELAY_MS = 2_000;
+/** The same for a replacement. It includes one computation that blocks the worker. */
+const MAX_REPLACE_DELAY_MS = 400;
 
 export class SafetyChecker {
   readonly #simulation: Simulation;
@@ -28,6 +30,14 @@ export class SafetyChecker {
     // it.
     if (attempt.isZombie) return;
     if (job.removed === 'yes') this.#reportViolation('Q1', job, 'starts after it was removed');
+    const { replacedMs } = job;
+    if (
+      replacedMs !== null &&
+      attempt.startedMs > replacedMs + MAX_REPLACE_DELAY_MS &&
+      attempt.worker.process.isFaultFreeSince(replacedMs) &&
+      !job.mayHaveResetAttempts
+    )
+      this.#reportViolation('Q1', job, 'starts after it was replaced');
     if (job.isCommitted) this.#reportViolation('Q2', job, 'starts after its job.done was committed');
     if (job.isMissing) this.#reportViolation('Q11', job, 'starts, although no list showed it earlier');
     if (job.isDeadLettered && !job.mayHaveResetAttempts)

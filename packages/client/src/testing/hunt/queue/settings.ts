@@ -2,6 +2,7 @@
  * The settings of one simulated run of the job queue. Each seed enables a random subset of the features and faults,
  * because some features mask bugs in others (Groce et al., "Swarm Testing", 2012).
  */
+import { DEFAULT_LIMITS } from '@polder/core/kv';
 import type { Priority } from '../../../store/types.ts';
 import type { Random } from './random.ts';
 
@@ -31,8 +32,17 @@ const FEATURES = [
   'stops',
   'closes',
   'kills',
+  'failingBulkAdds',
 ] as const;
-const RARE_FEATURES = ['crashingJobs', 'longDelays', 'mixedLimits', 'largeValues', 'rateLimit'] as const;
+const RARE_FEATURES = [
+  'crashingJobs',
+  'longDelays',
+  'mixedLimits',
+  'largeValues',
+  'rateLimit',
+  'blockingJobs',
+  'secondQueue',
+] as const;
 const FAULTS = ['requests', 'pauses', 'partitions', 'latency', 'revocations', 'elections', 'compactions'] as const;
 
 export type Feature = (typeof FEATURES)[number] | (typeof RARE_FEATURES)[number];
@@ -60,6 +70,7 @@ export interface Settings {
   readonly usesGrpc: boolean;
   /** The maximum one-way latency. Liveness (Q8 in `queue/SPEC.md`) assumes that a round trip takes at most 50 ms. */
   readonly maxLatencyMs: number;
+  readonly maxRequestBytes: number;
   readonly maxSkewMs: number;
   /** The concurrency of each worker. */
   readonly workers: readonly number[];
@@ -124,6 +135,7 @@ export function randomSettings(random: Random): Settings {
     quietPhaseMs: random.between(2_000, 6_000),
     usesGrpc: random.chance(0.15),
     maxLatencyMs: random.pick([2, 10, 25]),
+    maxRequestBytes: random.chance(0.15) ? 65_536 : DEFAULT_LIMITS.requestBytes,
     maxSkewMs: random.pick([0, 0, 0, 0, 200, 5_000, 25_000, HOUR_MS]),
     workers: Array.from({ length: workerCount }, () => random.pick([1, 1, 2, 4, 16])),
     producers: random.between(1, 3),
@@ -142,6 +154,18 @@ export function randomSettings(random: Random): Settings {
     burstShare: 0.3,
     addEveryMs: random.pick([700, 2_000, 4_000]),
   };
+  // Quick jobs make a worker prefetch the jobs that then block it.
+  if (features.includes('blockingJobs'))
+    return { ...settings, workers: [1], maxJobMs: 0, backlog: 40, keyedShare: 0.2 };
+  if (features.includes('secondQueue') && random.chance(0.5))
+    return {
+      ...settings,
+      features: ['secondQueue', 'crashingJobs'],
+      faults: [],
+      workers: [2],
+      attempts: 3,
+      backlog: 25,
+    };
   const profileRoll = random.between(1, 100);
   if (profileRoll <= 10) return withLongBacklog(random, settings);
   // Races need overlapping calls. These runs are short, to keep them cheap.

@@ -100,6 +100,7 @@ export class Simulation {
     this.settings = randomSettings(this.random);
     environment.log(JSON.stringify(this.settings));
     this.server = new VirtualServer(this.clock);
+    this.server.maxRequestBytes = this.settings.maxRequestBytes;
     this.#injection = injection;
     this.observer = new ClientProcess(
       'observer',

@@ -8,10 +8,14 @@ import { describeError } from '../environment.ts';
 import type { Attempt, Model, ModelJob, ModelWorker } from './model.ts';
 import { Producer } from './producer.ts';
 import type { SafetyChecker } from './safety.ts';
+import { workOnSecondQueue } from './second-queue.ts';
 import type { Simulation } from './simulation.ts';
 
 const COMMITS_PREFIX = 'commits/';
 const MAX_SLOW_JOB_MS = 8_000;
+/** With `blockingJobs`, each job of a worker after the first few blocks its process for this long. */
+const BLOCK_MS = 200;
+const QUICK_JOBS = 10;
 /**
  * How long a dead worker's lease may outlast its `ttl`. This covers the latency of the last keep-alive and the interval
  * of the server's expiry check.
@@ -72,6 +76,8 @@ export class WorkerPool {
     simulation.log(`${process.name} starts with a concurrency of ${concurrency}`);
     const stopController = new AbortController();
     this.#stopHandles.set(worker, { stopController, stopped: this.#work(worker, stopController.signal) });
+    if (simulation.hasFeature('secondQueue'))
+      simulation.runInBackground(workOnSecondQueue(simulation, this.#model, worker));
   }
 
   /** Stops a worker gracefully, by its signal or by closing its store. Resolves when it has stopped. */
@@ -212,6 +218,11 @@ export class WorkerPool {
       0,
       simulation.shouldUse('slowJobs', 0.12) ? MAX_SLOW_JOB_MS : simulation.settings.maxJobMs,
     );
+    if (simulation.hasFeature('blockingJobs') && attempt.worker.attempts.length > QUICK_JOBS) {
+      // Q8 assumes round trips of 50 ms.
+      this.#model.extendGracePeriod(4 * BLOCK_MS);
+      await attempt.worker.process.host.block(BLOCK_MS);
+    }
     if (simulation.shouldUse('progress', 0.2)) simulation.runInBackground(handle.report({ ms }));
     if (simulation.shouldUse('signals', 0.7)) {
       attempt.hasUsedSignal = true;
