@@ -10,6 +10,7 @@ import type { Entry, RangeResult } from '../store/types.ts';
 import { FolderCursor, readPages } from './cursor.ts';
 import { parseEntry, putEntry, putNewSortKey } from './entries.ts';
 import { parseSlotsInUse, putSlotsInUse, putWakeUp, type WakeUp } from './groups.ts';
+import { assertInvariant } from './invariant.ts';
 import type { QueueKeys } from './keys.ts';
 import { parseTimestamp, type SortKeyGenerator } from './sort-keys.ts';
 import { chunk, isEmpty, isUnchanged, packOperations, when } from './transactions.ts';
@@ -124,6 +125,7 @@ export class Admission {
         putEntry(keys.lane(entry.priority), admittedEntry),
         putNewSortKey(keys, admittedEntry),
       );
+      assertInvariant(entry.isAdmitted === undefined, 'Q6: a job takes one slot of its group');
       slotsInUse++;
     }
     if (isDrained) {

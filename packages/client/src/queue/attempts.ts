@@ -17,15 +17,17 @@ import { toMilliseconds } from '../support/duration.ts';
 import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { inJobSpan, recordJobEnd } from '../telemetry/jobs.ts';
-import { cancellationKey, markerKey, progressKey } from './claims.ts';
+import { cancellationKey, markerKey, progressKey, replacementNoticeKey } from './claims.ts';
 import { type JobEntry, jobExists, parsePayload, waitingSinceMs, withSortKey } from './entries.ts';
 import type { FailedJob } from './failed-jobs.ts';
+import { assertInvariant } from './invariant.ts';
 import type { QueueKeys } from './keys.ts';
 import type { ClaimedJob, Outcome } from './rounds.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 
 const DEFAULT_BACKOFF: BackoffPolicy = { initialMs: 1_000, maxMs: 3_600_000, jitter: [0.75, 1.25] };
 const DEFAULT_ATTEMPTS = 5;
+const SHORT_ERROR_LENGTH = 100;
 const REMOVE: Outcome = { type: 'remove' };
 
 interface RunningAttempt {
@@ -84,13 +86,13 @@ export class AttemptRunner<T> {
 
   /** Runs one attempt. Never rejects (Q10 in SPEC.md). The outcome has no effect if the registration is lost. */
   async run(job: ClaimedJob): Promise<Outcome> {
-    const { attempt = 0, crashes = 0 } = job.entry;
-    if (this.#isCancelled(job)) return REMOVE;
+    const { attempt = 0 } = job.entry;
+    const { claimList, position } = job;
+    const isReplaced = claimList.registration.registryHasKey(replacementNoticeKey(this.#keys, claimList.key, position));
+    if (isReplaced || this.#isCancelled(job)) return REMOVE;
     const startedAt = new Moment(this.#context.clock);
     if (attempt >= this.#maxAttempts) {
-      const error =
-        job.error ??
-        `The job stalled ${crashes} times, because its worker was lost. Perhaps the job crashes the process.`;
+      const error = describeExhaustion(job);
       this.#reportAttemptEnd(job, startedAt, 'failed', error);
       return this.#deadLetter(job, { attempts: attempt, error });
     }
@@ -195,13 +197,16 @@ export class AttemptRunner<T> {
   }
 
   #handleFailure(job: ClaimedJob, attempt: number, error: unknown): Outcome {
+    assertInvariant(attempt <= this.#maxAttempts, 'Q3: a job starts no more often than it may');
     const waitMs = attempt < this.#maxAttempts ? this.#retryDelayMs(error, attempt) : null;
     const text = errorText(error);
     if (waitMs === null) return this.#deadLetter(job, { attempts: attempt, error: text, details: errorDetails(error) });
+    const nextEntry = { ...withSortKey(job.entry, this.#sortKeys.create(waitMs)), attempt };
     return {
       type: 'requeue',
-      nextEntry: { ...withSortKey(job.entry, this.#sortKeys.create(waitMs)), attempt },
+      nextEntry,
       error: text,
+      shrink: () => ({ type: 'requeue', nextEntry, error: shorten(text) }),
     };
   }
 
@@ -229,13 +234,31 @@ export class AttemptRunner<T> {
     failure: Pick<FailedJob, 'attempts' | 'error' | 'details'>,
   ): Outcome {
     // Parse the payload again, because the handler may have mutated the value, possibly making it unserializable.
-    const { key, atOnce, priority, value } = parsePayload(entry.job, storedPayload);
-    const record: FailedJob = { key, atOnce, priority, value, ...failure, failedMs: this.#context.clock.wallMs() };
-    return {
-      type: 'deadLetter',
-      key: `${this.#keys.failed}${encodeURIComponent(payload.id)}`,
-      record: JSON.stringify(record),
+    const { key, atOnce, priority, trace, value } = parsePayload(entry.job, storedPayload);
+    const record: FailedJob = {
+      key,
+      atOnce,
+      priority,
+      trace,
+      value,
+      ...failure,
+      failedMs: this.#context.clock.wallMs(),
     };
+    const target = { type: 'deadLetter', key: `${this.#keys.failed}${encodeURIComponent(payload.id)}` } as const;
+    const error = shorten(failure.error);
+    // The members' limit was lowered since the add. The job waits without attempts until its dead letter fits.
+    const park = (): Outcome => {
+      const problem = `The failed job ${JSON.stringify(payload.id)} is too large to be dead-lettered, and stays among the delayed jobs`;
+      process.emitWarning(`${problem}. Cancel it, or raise --max-request-bytes.`, { code: 'TooLarge' });
+      const delayedEntry = withSortKey(entry, this.#sortKeys.create(DEFAULT_BACKOFF.maxMs));
+      return { type: 'requeue', nextEntry: { ...delayedEntry, attempt: this.#maxAttempts }, error };
+    };
+    const shrink = (): Outcome => ({
+      ...target,
+      record: JSON.stringify({ ...record, error, details: undefined }),
+      shrink: park,
+    });
+    return { ...target, record: JSON.stringify(record), shrink };
   }
 
   #reportAttemptEnd(
@@ -257,4 +280,15 @@ export class AttemptRunner<T> {
     const onEnd = this.#onEnd;
     if (onEnd !== undefined) callListenerSafely('onEnd of work', () => onEnd(attemptResult));
   }
+}
+
+function shorten(error: string): string {
+  return error.slice(0, SHORT_ERROR_LENGTH).toWellFormed();
+}
+
+/** Describes a job that was claimed without any attempt left. */
+function describeExhaustion({ entry: { crashes = 0 }, error }: ClaimedJob): string {
+  if (crashes === 0 && error !== undefined) return error;
+  const stalls = `The job stalled ${crashes} times, because its worker was lost. Perhaps the job crashes the process, or blocks its event loop.`;
+  return error === undefined ? stalls : `${stalls} An earlier attempt failed with: ${error}`;
 }

@@ -6,11 +6,12 @@
  *   given up its claim.
  * - `started/POSITION`: the job has started. Written only if the claim itself did not record the start.
  * - `progress/POSITION`: the job's last progress report.
+ * - `replaced/POSITION`: a newer job has this job's id, so it is never requeued or dead-lettered.
  *
  * A job whose payload has been deleted is finished. Such a job needs a marker only if it belongs to a group (jobs that
  * share a `key` and a concurrency limit; see groups.ts).
  */
-import { type Operation, put } from '../store/operations.ts';
+import { type Condition, key, type Operation, put } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
 import {
   deleteJob,
@@ -51,6 +52,7 @@ export interface OpenClaim {
   readonly position: number;
   readonly entry: JobEntry;
   readonly hasStarted: boolean;
+  readonly isReplaced: boolean;
   readonly claimedMs: number | undefined;
   readonly progress: Entry | undefined;
 }
@@ -72,9 +74,29 @@ export function cancellationKey(keys: QueueKeys, listKey: string, position: numb
   return `${keys.workers}${listKey.slice(keys.claims.length)}${position}`;
 }
 
+export function replacedKey(listKey: string, position: number): string {
+  return `${listKey}replaced/${position}`;
+}
+
+/** The key that tells the list's worker not to start a job that was replaced. */
+export function replacementNoticeKey(keys: QueueKeys, listKey: string, position: number): string {
+  return `${cancellationKey(keys, listKey, position)}/replaced`;
+}
+
+export interface ClaimedEntry {
+  readonly claimList: { readonly key: string };
+  readonly position: number;
+  readonly entry: JobEntry;
+}
+
+/** The conditions under which a claimed job outlives its claim. */
+export function isStillWanted(keys: QueueKeys, { claimList, position, entry }: ClaimedEntry): Condition[] {
+  return [jobExists(keys, entry), key(replacedKey(claimList.key, position)).isAbsent()];
+}
+
 /** Extracts the worker's name from a key under `prefix`, the key prefix of the claim lists. */
-export function parseWorkerName(prefix: string, key: string): string {
-  return key.slice(prefix.length, key.indexOf('/', prefix.length));
+export function parseWorkerName(prefix: string, name: string): string {
+  return name.slice(prefix.length, name.indexOf('/', prefix.length));
 }
 
 export function formatClaimList(jobs: readonly ListedJob[], claimedMs: number): string {
@@ -89,34 +111,38 @@ export function formatClaimList(jobs: readonly ListedJob[], claimedMs: number): 
 export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
   const byKey = new Map(stored.map((entry) => [entry.key, entry]));
   return stored
-    .filter(({ key }) => key.endsWith('/'))
+    .filter((entry) => entry.key.endsWith('/'))
     .flatMap((list) => {
       const { ms, jobs = [] } = parseObject<StoredList>(list) ?? {};
       return jobs.flatMap(([sortKey, fields, isStartRecorded], position) => {
         if (byKey.has(markerKey(list.key, position))) return [];
         const hasStarted = isStartRecorded === 1 || byKey.has(startedKey(list.key, position));
         const progress = byKey.get(progressKey(list.key, position));
-        return [{ list, position, entry: fromStoredFields(sortKey, fields), hasStarted, claimedMs: ms, progress }];
+        const isReplaced = byKey.has(replacedKey(list.key, position));
+        return [
+          { list, position, isReplaced, entry: fromStoredFields(sortKey, fields), hasStarted, claimedMs: ms, progress },
+        ];
       });
     });
 }
 
 /**
  * Requeues a claimed job as `newEntry`. The job keeps its concurrency slot in its group. The job may already be
- * finished, because the application cancelled it or committed `job.done`. In that case, its remaining keys are deleted
+ * finished, because the application cancelled or replaced it, or committed `job.done`. In that case, its remaining keys are deleted
  * instead (Q2 in SPEC.md).
  */
 export function requeue(
   keys: QueueKeys,
   sortKeys: SortKeyGenerator,
-  claimedEntry: JobEntry,
+  claim: ClaimedEntry,
   newEntry: JobEntry,
   error?: string,
 ): Operation {
+  const claimedEntry = claim.entry;
   const operations = [putWaiting(keys, error === undefined ? newEntry : { ...newEntry, hasError: true })];
   if (newEntry.sortKey !== claimedEntry.sortKey) operations.push(putNewSortKey(keys, newEntry));
   if (error !== undefined) operations.push(put(`${keys.errors}${claimedEntry.job}`, error));
-  return when([jobExists(keys, claimedEntry)], operations, [
+  return when(isStillWanted(keys, claim), operations, [
     ...deleteJob(keys, claimedEntry),
     ...releaseSlot(keys, sortKeys, claimedEntry),
   ]);

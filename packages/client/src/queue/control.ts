@@ -2,9 +2,9 @@
 
 import { checkName } from '../recipes/shared/arguments.ts';
 import type { RecipeContext } from '../recipes/shared/context.ts';
-import type { BulkOptions, JobDetails, Queue } from '../store/types.ts';
-import { toMilliseconds } from '../support/duration.ts';
+import type { BasicStore, BulkOptions, JobDetails, Queue, RequestOptions } from '../store/types.ts';
 import { checkOptions, requireType } from '../support/options.ts';
+import { toDelayMs } from './arguments.ts';
 import { countJobs, type QueueCounts } from './counts.ts';
 import { type JobEntry, waitingSinceMs } from './entries.ts';
 import { FailedJobs } from './failed-jobs.ts';
@@ -32,7 +32,13 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   readonly #legacy: LegacyLookup;
   readonly #failedJobs: FailedJobs;
 
-  constructor(context: Pick<RecipeContext, 'store' | 'clock'>, keys: QueueKeys, sortKeys: SortKeyGenerator) {
+  constructor(
+    { store, clock }: Pick<RecipeContext, 'store' | 'clock'>,
+    keys: QueueKeys,
+    sortKeys: SortKeyGenerator,
+    limits: RequestOptions = {},
+  ) {
+    const context = { store: withLimits(store, limits), clock };
     this.#context = context;
     this.#keys = keys;
     this.#lookup = new JobLookup(context.store, keys, sortKeys);
@@ -74,7 +80,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   async waiting(options: Parameters<Queue<T>['waiting']>[0] = {}): ReturnType<Queue<T>['waiting']> {
-    checkOptions('waiting', options, ['limit']);
+    checkOptions('waiting', options, ['limit', 'signal', 'timeout']);
     const { limit = DEFAULT_LIST_LIMIT } = options;
     const nowMs = this.#context.clock.wallMs();
     const [legacy, current] = await Promise.all([
@@ -103,7 +109,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   async cancel(id: string, options: Parameters<Queue<T>['cancel']>[1] = {}): Promise<boolean> {
-    checkOptions('cancel', options, [], { running: requireType('boolean') });
+    checkOptions('cancel', options, ['signal', 'timeout'], { running: requireType('boolean') });
     checkName(id, 'A job');
     for (let hasRemoved = false; ; ) {
       const { waiting, running } = await this.find(id, options.running === true);
@@ -115,9 +121,23 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
     }
   }
 
+  async cancelAll(): Promise<number> {
+    let count = 0;
+    // Legacy jobs come first, because workers convert them meanwhile.
+    for (let before = -1; count > before && (await this.#hasLegacyWaiting()); ) {
+      before = count;
+      const { readyOrDelayed, backlog } = await this.#legacy.listWaiting(
+        DEFAULT_LIST_LIMIT,
+        this.#context.clock.wallMs(),
+      );
+      for (const { id } of [...backlog, ...readyOrDelayed]) if (await this.cancel(id)) count++;
+    }
+    return count + (await this.#lookup.removeWaiting());
+  }
+
   async reschedule(id: string, options: Parameters<Queue<T>['reschedule']>[1]): Promise<boolean> {
-    checkOptions('reschedule', options, ['after']);
-    const afterMs = toMilliseconds(options.after, 'The option after of reschedule');
+    checkOptions('reschedule', options, ['signal', 'timeout'], { after: () => undefined });
+    const afterMs = toDelayMs(options.after, this.#context.clock, 'The option after of reschedule');
     checkName(id, 'A job');
     for (;;) {
       const [job] = (await this.#findNewest(id, false)).waiting;
@@ -135,7 +155,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   async failed(options: Parameters<Queue<T>['failed']>[0] = {}): ReturnType<Queue<T>['failed']> {
-    checkOptions('failed', options, ['fromId', 'limit']);
+    checkOptions('failed', options, ['fromId', 'limit', 'signal', 'timeout']);
     const jobs = await this.#failedJobs.list(options.fromId ?? '', options.limit);
     return jobs.map(({ id, key, value, error, details, attempts, failedMs }) => {
       return { id, key, value: value as T, error, details, attempts, failedMs };
@@ -207,4 +227,17 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   #describeRunning({ id, key, value, attempt, progress, startedMs }: JobView) {
     return { id, key, value: value as T, attempt: attempt + 1, progress, startedMs };
   }
+}
+
+function withLimits(store: BasicStore, limits: RequestOptions): BasicStore {
+  return {
+    get: (key, options) => store.get(key, { ...options, ...limits }),
+    range: (span, options) => store.range(span, { ...options, ...limits }),
+    put: (key, value, options) => store.put(key, value, { ...options, ...limits }),
+    delete: (key, options) => store.delete(key, { ...options, ...limits }),
+    txn: (when, then, otherwise, options) => store.txn(when, then, otherwise, { ...options, ...limits }),
+    watch: (...input) => store.watch(...input),
+    lease: (options) => store.lease(options),
+    close: () => store.close(),
+  };
 }

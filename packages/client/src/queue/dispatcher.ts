@@ -3,13 +3,15 @@
  * claims jobs for free concurrency slots and acks finished jobs. Each of its transactions is called a round (see
  * `rounds.ts`). It finds claimable jobs in the ready index (see `ready-index.ts`).
  */
-import { ClientError } from '../support/error.ts';
+
 import { Alarm } from './alarm.ts';
 import type { AttemptRunner } from './attempts.ts';
+import { BatchScale } from './batch-scale.ts';
+import type { JobEntry } from './entries.ts';
 import { LegacyConverter } from './legacy/converter.ts';
 import type { WorkerScope } from './maintenance-task.ts';
 import type { JobPermits } from './permits.ts';
-import { applyQuarantine } from './quarantine.ts';
+import { applyQuarantine, type Neighbors } from './quarantine.ts';
 import { ReadyIndex } from './ready-index.ts';
 import { type Ack, type ClaimedJob, type Round, RoundWriter } from './rounds.ts';
 import { type Demand, type Selection, selectJobs } from './selection.ts';
@@ -34,6 +36,7 @@ const ACK_BYTES = 3_200;
 const DEAD_LETTER_BYTES = 16_000;
 /** A worker reads `wantedCount * workerCount * INDEX_OVERREAD_FACTOR` entries from the ready index. */
 const INDEX_OVERREAD_FACTOR = 1.25;
+const MAX_START_RECORDS = 100;
 const MIN_CLAIM_LATENCY_MS = 10;
 
 export class Dispatcher<T> {
@@ -48,10 +51,19 @@ export class Dispatcher<T> {
   readonly #pendingAcks: Ack[] = [];
   #ackDeadlineMs = 0;
   #averageRoundMs = 0;
-  /** Scales down the batch size. It is halved each time the server rejects a request as too large. */
-  #batchScale = 1;
+  readonly #scale = new BatchScale();
+  readonly #neighbors: Neighbors;
+  /** The jobs that the current round claims. */
+  claiming: readonly JobEntry[] = [];
 
-  constructor(scope: WorkerScope, slots: Slots<T>, attempts: AttemptRunner<T>, permits: JobPermits | null) {
+  constructor(
+    scope: WorkerScope,
+    slots: Slots<T>,
+    attempts: AttemptRunner<T>,
+    permits: JobPermits | null,
+    neighbors: Neighbors,
+  ) {
+    this.#neighbors = neighbors;
     this.alarm = new Alarm(scope.context.clock);
     this.#scope = scope;
     this.#slots = slots;
@@ -90,8 +102,10 @@ export class Dispatcher<T> {
         const candidates = await this.#chooseCandidates();
         if (candidates.length === 0) this.#permits?.recordUsage(0);
         const msUntilWrite = this.#msUntilNextWrite();
-        if (candidates.length > 0 || msUntilWrite <= 0) await this.#runRound(candidates);
-        else {
+        const hasWork = candidates.length > 0 || msUntilWrite <= 0;
+        if (hasWork) await this.#runRound(candidates);
+        this.claiming = [];
+        if (!hasWork) {
           this.alarm.scheduleIn(Math.min(msUntilWrite, this.#slots.msUntilRelease));
           await this.alarm.wait();
         }
@@ -116,7 +130,7 @@ export class Dispatcher<T> {
     const { registration, signal } = this.#scope;
     if (signal.aborted || !registration.isRegistryLoaded || registration.isPaused) return { freeSlots: 0, total: 0 };
     const { freeSlots, total } = this.#slots.computeDemand(this.#permits === null ? this.#averageRoundMs : null);
-    const scaledTotal = Math.ceil(total * this.#batchScale);
+    const scaledTotal = this.#scale.apply(total);
     return { freeSlots: Math.min(freeSlots, scaledTotal), total: scaledTotal };
   }
 
@@ -145,6 +159,7 @@ export class Dispatcher<T> {
     const demand = this.#computeDemand();
     if (demand.total === 0) return [];
     const { jobsToClaim, retryInMs } = this.#select(demand);
+    this.claiming = jobsToClaim.map(({ entry }) => entry);
     if (jobsToClaim.length === 0) this.alarm.scheduleIn(this.#index.isLive ? retryInMs : Math.min(retryInMs, POLL_MS));
     return jobsToClaim
       .slice(0, this.#permits?.acquire(jobsToClaim.length, this.alarm.wake))
@@ -159,7 +174,14 @@ export class Dispatcher<T> {
     const { rank, workerCount } = registration;
     const nowMs = context.clock.monotonicMs();
     const { needsQuarantine } = this.#attempts;
-    const state = { heldJobs: this.#slots.heldJobs, hasFreeSlot: demand.freeSlots > 0, rank, nowMs, needsQuarantine };
+    const state = {
+      heldJobs: this.#slots.heldJobs,
+      hasFreeSlot: demand.freeSlots > 0,
+      rank,
+      nowMs,
+      needsQuarantine,
+      neighbors: this.#neighbors,
+    };
     const quarantine = applyQuarantine(this.#legacy.excludeOvertakingJobs(this.#index.lanes()), state);
     if (quarantine.exclusiveJob !== undefined) return { jobsToClaim: [quarantine.exclusiveJob], retryInMs: 0 };
     const selectionContext = {
@@ -175,39 +197,42 @@ export class Dispatcher<T> {
 
   async #runRound(selectedJobs: Round['candidates']): Promise<void> {
     const { context, registration, signal } = this.#scope;
-    const acks = takeBatch(this.#pendingAcks, estimateAckBytes, ROUND_ACK_BUDGET_BYTES * this.#batchScale);
+    const acks = takeBatch(this.#pendingAcks, estimateAckBytes, this.#scale.apply(ROUND_ACK_BUDGET_BYTES));
     const ackedJobs = new Set(acks.map(({ claim }) => claim.entry.job));
     // Backpressure: acks must not pile up behind new claims.
     const isRoundFull =
       this.#pendingAcks.length > 0 ||
-      acks.some((ack) => estimateAckBytes(ack) > ROUND_ACK_BUDGET_BYTES * this.#batchScale);
+      acks.some((ack) => estimateAckBytes(ack) > this.#scale.apply(ROUND_ACK_BUDGET_BYTES));
     // Do not claim jobs that this round also acks. A stale view of the index may list a job that the round requeues,
     // and a transaction must not both put and delete the same key.
     const candidates = isRoundFull ? [] : selectedJobs.filter(({ entry }) => !ackedJobs.has(entry.job));
-    const unrecordedStarts = this.#slots
-      .takeUnrecordedStarts()
-      .filter(({ claimList }) => claimList.registration === registration);
+    const dueStarts = this.#slots.findUnrecordedStarts().slice(0, this.#scale.apply(MAX_START_RECORDS));
+    const unrecordedStarts = dueStarts.filter(({ claimList }) => claimList.registration === registration);
     const startedMs = context.clock.monotonicMs();
-    try {
-      const claims = await this.#rounds.commit({ acks, unrecordedStarts, candidates, isStopping: signal.aborted });
-      this.#averageRoundMs += (context.clock.monotonicMs() - startedMs - this.#averageRoundMs) / 4;
-      this.#index.remove(candidates);
-      // Prefetch the next index page if the jobs are expected to finish within one round trip. Reading it afterwards
-      // would leave the slots idle.
-      const areJobsShort = claims.length > 0 && this.#slots.canRunWithin(claims.length, this.#averageRoundMs);
-      const [jobs] = await Promise.all([
-        this.#rounds.loadPayloads(claims),
-        areJobsShort && this.#refreshIndex(candidates.length),
-      ]);
-      for (const [index, claim] of claims.entries())
-        if (jobs[index] === null) this.onJobEnded({ claim, outcome: { type: 'remove' } });
-      this.#startJobs(jobs.filter((job) => job !== null));
-    } catch (error) {
-      const isTooLarge = error instanceof ClientError && error.code === 'TooLarge';
-      if (!isTooLarge || acks.length + candidates.length <= 1) throw error;
-      this.#batchScale /= 2;
-      this.#pendingAcks.unshift(...acks);
-    }
+    const round = { acks, unrecordedStarts, candidates, isStopping: signal.aborted };
+    const claims = await this.#scale.attempt(this.#rounds.commit(round));
+    if (claims === null) return this.#onTooLarge(round);
+    this.#slots.onStartsRecorded(dueStarts);
+    this.#averageRoundMs += (context.clock.monotonicMs() - startedMs - this.#averageRoundMs) / 4;
+    this.#index.remove(candidates);
+    // Prefetch the next index page if the jobs are expected to finish within one round trip. Reading it afterwards
+    // would leave the slots idle.
+    const areJobsShort = claims.length > 0 && this.#slots.canRunWithin(claims.length, this.#averageRoundMs);
+    const [jobs] = await Promise.all([
+      this.#rounds.loadPayloads(claims),
+      areJobsShort && this.#refreshIndex(candidates.length),
+    ]);
+    for (const [index, claim] of claims.entries())
+      if (jobs[index] === null) this.onJobEnded({ claim, outcome: { type: 'remove' } });
+    this.#startJobs(jobs.filter((job) => job !== null));
+  }
+
+  #onTooLarge({ acks, candidates, unrecordedStarts }: Round): void {
+    const [first] = acks;
+    const isAlone = acks.length === 1 && candidates.length === 0 && unrecordedStarts.length <= 1;
+    if (!isAlone || first?.outcome.shrink === undefined) return void this.#pendingAcks.unshift(...acks);
+    this.#pendingAcks.unshift({ claim: first.claim, outcome: first.outcome.shrink() });
+    this.#scale.reset();
   }
 
   #startJobs(jobs: readonly ClaimedJob[]): void {

@@ -16,6 +16,7 @@ const BATCH_JOBS = 32;
 
 export interface FailedJob extends StoredJobOptions {
   readonly value: unknown;
+  readonly trace?: string | undefined;
   readonly error: string;
   /** The error with its stack and its causes. */
   readonly details?: string | undefined;
@@ -61,7 +62,7 @@ export class FailedJobs {
    */
   async applyActionToAll(action: Action, options: BulkOptions): Promise<number> {
     const methodName = `${action}All`;
-    checkOptions(methodName, options, ['signal'], {
+    checkOptions(methodName, options, ['signal', 'timeout'], {
       olderThan: (value, name) => void toMilliseconds(value as number, name),
     });
     const { store, clock } = this.#context;
@@ -135,13 +136,14 @@ export class FailedJobs {
   }
 
   #toNewJob(stored: Entry): QueuedJob {
-    const { id, key, atOnce, priority, value = null } = this.#parse(stored);
+    const { id, key, atOnce, priority, trace, value = null } = this.#parse(stored);
     return {
       keys: this.#keys,
       id,
       key,
       atOnce,
       priority,
+      trace,
       sortKey: this.#sortKeys.create(0),
       json: JSON.stringify(value),
     };

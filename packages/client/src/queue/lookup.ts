@@ -1,7 +1,15 @@
 /** Finds and lists jobs that are stored in the current (non-legacy) layout. */
 import { type Condition, createdAt, del, get, key, type Operation, put } from '../store/operations.ts';
 import type { BasicStore, Entry, Lease, RangeResult } from '../store/types.ts';
-import { cancellationKey, markerKey, type OpenClaim, parseOpenClaims, parseWorkerName } from './claims.ts';
+import {
+  cancellationKey,
+  markerKey,
+  type OpenClaim,
+  parseOpenClaims,
+  parseWorkerName,
+  replacedKey,
+  replacementNoticeKey,
+} from './claims.ts';
 import {
   deleteJob,
   encodeName,
@@ -17,10 +25,10 @@ import {
   withSortKey,
 } from './entries.ts';
 import { releaseSlot } from './groups.ts';
-import { PRIORITIES, type QueueKeys } from './keys.ts';
+import { PRIORITIES, prefixEnd, type QueueKeys } from './keys.ts';
 import { enqueue } from './new-jobs.ts';
 import { isDueNoLater, type SortKeyGenerator } from './sort-keys.ts';
-import { getWithLimits, isUnchanged, takeBatch, when } from './transactions.ts';
+import { chunk, compare, getWithLimits, isUnchanged, packOperations, takeBatch, when } from './transactions.ts';
 
 /**
  * Each job counts as at least this many bytes in a batch. That caps the batch's length, so that two reads per job fit
@@ -30,6 +38,9 @@ const MIN_READ_BYTES = 2 * SMALL_PAYLOAD_BYTES;
 
 /** Maximum number of jobs removed in one transaction. Each job needs up to five of the 128 allowed operations. */
 export const MAX_REMOVALS_PER_TXN = 20;
+
+const BULK_PAGE_SIZE = 4_096;
+const BULK_REMOVALS_PER_TXN = 64;
 
 /** A job, independent of its storage layout. */
 export interface JobView extends Pick<StoredJobOptions, 'key' | 'priority'> {
@@ -63,6 +74,8 @@ export interface RunningJob {
   readonly view: JobView;
   /** This removal also notifies the job's worker. */
   readonly removal: JobTransaction;
+  /** Makes the current attempt the last, or is null if that was done before. */
+  readonly supersession: JobTransaction | null;
 }
 
 export interface FoundJobs {
@@ -121,12 +134,11 @@ export class JobLookup {
         const entryKeys = [keys.lane(payload.priority), keys.delayed, ...backlog].map(
           (prefix) => `${prefix}${sortKey}`,
         );
-        const claimReads = includeRunning ? [get({ prefix: keys.claims }), get({ prefix: keys.workers })] : [];
-        const results = await this.#read([
-          get(`${keys.newSortKeys}${job}`),
-          ...entryKeys.map((entryKey) => get(entryKey)),
-          ...claimReads,
-        ]);
+        const reads = [`${keys.newSortKeys}${job}`, ...entryKeys].map((name) => get(name));
+        let results = await this.#read(reads);
+        // All claims are read only for a job that is not waiting.
+        if (includeRunning && results.slice(1).flat().length === 0)
+          results = await this.#read([...reads, get({ prefix: keys.claims }), get({ prefix: keys.workers })]);
         const [claims = [], workers = []] = results.splice(1 + entryKeys.length);
         const [[newSortKey] = [], ...locations] = results;
         const [stored] = locations.flat();
@@ -143,7 +155,7 @@ export class JobLookup {
         if (claim !== undefined)
           running.push({
             view: withClaim(toJobView(claim.entry), claim),
-            removal: this.#buildCancellation(claim, workers),
+            ...this.#buildClaimChanges(claim, workers),
           });
       }
       if (!hasMoved) return { waiting, running };
@@ -158,6 +170,49 @@ export class JobLookup {
       prefixes.map((prefix) => getWithLimits({ prefix }, { limit })),
     );
     return { readyOrDelayed: readyOrDelayed.flat().map(parseEntry), backlog: backlog.map(parseEntry) };
+  }
+
+  /** Removes the waiting jobs that exist now, and resolves with their number. */
+  async removeWaiting(): Promise<number> {
+    const { backlog, delayed, readyIndex, paused } = this.#keys;
+    const { revision } = await this.#store.get(paused);
+    let count = 0;
+    // Workers may move a job behind the cursor, so passes repeat until one removes nothing.
+    for (let before = -1; count > before; ) {
+      before = count;
+      for (const prefix of [backlog, delayed, readyIndex]) {
+        for (let from: string | null = prefix; from !== null; ) {
+          const { entries, more }: RangeResult = await this.#store.range(
+            { from, to: prefixEnd(prefix) },
+            { limit: BULK_PAGE_SIZE },
+          );
+          for (const part of chunk(entries, BULK_REMOVALS_PER_TXN))
+            count += await this.#removeUnlessNewer(part, revision);
+          from = more ? `${entries.at(-1)?.key}\0` : null;
+        }
+      }
+    }
+    return count;
+  }
+
+  async #removeUnlessNewer(entries: readonly Entry[], revision: number): Promise<number> {
+    const removals = entries.map((stored) => {
+      const { conditions, operations } = this.#buildRemoval(stored);
+      const isOld = compare(`${this.#keys.payloads}${parseEntry(stored).job}`, 'mod', 'less', revision + 1);
+      // Each branch that runs leaves one read result.
+      return when([...conditions, isOld], [get(stored.key), ...operations]);
+    });
+    return (await this.#store.txn([], packOperations(removals))).read.length;
+  }
+
+  #buildRemoval(stored: Entry): JobTransaction {
+    const entry = parseEntry(stored);
+    const operations = [
+      del(stored.key),
+      ...releaseSlot(this.#keys, this.#sortKeys, entry),
+      ...deleteJob(this.#keys, entry),
+    ];
+    return { conditions: [isUnchanged(stored.key, stored)], operations };
   }
 
   async listRunning(): Promise<JobView[]> {
@@ -225,11 +280,14 @@ export class JobLookup {
         operations: [...dequeueOperations, putNewSortKey(keys, rescheduled), ...enqueue(keys, sortKeys, [rescheduled])],
       };
     };
-    return { view, removal: { conditions, operations: [...dequeueOperations, ...deleteJob(keys, entry)] }, reschedule };
+    return { view, removal: this.#buildRemoval(stored), reschedule };
   }
 
-  /** Cancels a running job. Its worker, or the rescuer, cleans up the remaining keys and releases the group slot. */
-  #buildCancellation({ list, position, entry }: OpenClaim, workers: readonly Entry[]): JobTransaction {
+  /** The job's worker, or the rescuer, cleans up the remaining keys and releases the group slot. */
+  #buildClaimChanges(
+    { list, position, entry, isReplaced }: OpenClaim,
+    workers: readonly Entry[],
+  ): Omit<RunningJob, 'view'> {
     const keys = this.#keys;
     const registrationKey = `${keys.workers}${parseWorkerName(keys.claims, list.key)}`;
     const registration = workers.find((worker) => worker.key === registrationKey);
@@ -238,14 +296,18 @@ export class JobLookup {
       key(markerKey(list.key, position)).isAbsent(),
       jobExists(keys, entry),
     ];
-    const operations = [del(`${keys.payloads}${entry.job}`)];
-    if (registration !== undefined) {
-      const cancellation = put(cancellationKey(keys, list.key, position), '', {
-        lease: { id: registration.lease } as Lease,
-      });
-      operations.push(when([key(registrationKey).exists()], [cancellation]));
-    }
-    return { conditions, operations };
+    const lease = { id: registration?.lease } as Lease;
+    const notify = (name: string): Operation[] =>
+      registration === undefined ? [] : [when([key(registrationKey).exists()], [put(name, '', { lease })])];
+    const cancel = [del(`${keys.payloads}${entry.job}`), ...notify(cancellationKey(keys, list.key, position))];
+    const supersede = [
+      put(replacedKey(list.key, position), ''),
+      ...notify(replacementNoticeKey(keys, list.key, position)),
+    ];
+    return {
+      removal: { conditions, operations: cancel },
+      supersession: isReplaced ? null : { conditions, operations: supersede },
+    };
   }
 
   async #read(reads: readonly Operation[]): Promise<RangeResult['entries'][]> {

@@ -1,30 +1,21 @@
-import { checkName, toJson } from '../recipes/shared/arguments.ts';
-import { abortError, asLongRunning, type RecipeContext, withDeadline } from '../recipes/shared/context.ts';
-import type { AddOptions, Queue, QueueOptions, Transaction, WorkOptions } from '../store/types.ts';
+import { checkName } from '../recipes/shared/arguments.ts';
+import { abortError, asLongRunning, type RecipeContext } from '../recipes/shared/context.ts';
+import type { AddOptions, Queue, QueueOptions, RequestOptions, Transaction, WorkOptions } from '../store/types.ts';
 import { toMilliseconds } from '../support/duration.ts';
-import { argumentTypeError, ClientError, misuseError } from '../support/error.ts';
+import { argumentTypeError, misuseError } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';
 import { inSendSpan, type SendSpan } from '../telemetry/jobs.ts';
 import { activeTraceparent } from '../telemetry/spans.ts';
+import { addAll, type StartedAdd } from './add-all.ts';
+import type { AddBatcher } from './add-batcher.ts';
+import { serializeValue, toDelayMs } from './arguments.ts';
 import type { QueueControl } from './control.ts';
-import { OUTCOME_UNKNOWN_ADVICE, type StoredJobOptions } from './entries.ts';
+import type { StoredJobOptions } from './entries.ts';
 import { MAX_GROUP_CONCURRENCY } from './groups.ts';
 import { QueueKeys } from './keys.ts';
 import type { QueueRate } from './permits.ts';
-import type { AddRequest, Producer } from './producer.ts';
-import type { JobReplacer } from './replacements.ts';
+import type { AddRequest } from './producer.ts';
 import { SortKeyGenerator } from './sort-keys.ts';
-
-const ADD_TIMEOUT_MS = 5_000;
-/** The maximum number of concurrent adds per `addAll` call. It is enough to fill several transactions. */
-const MAX_ADDS_IN_FLIGHT = 500;
-/** The maximum number of concurrent replacements (adds with `replace: true`) per `addAll` call. */
-const MAX_REPLACEMENTS_IN_FLIGHT = 16;
-/**
- * The maximum total JSON length of the values in flight. Without this backpressure, a job could time out while it waits
- * behind the others.
- */
-const MAX_JSON_LENGTH_IN_FLIGHT = 2_000_000;
 
 /**
  * The state shared by all queues of a store. The producer, worker and control modules are loaded on demand, because
@@ -33,24 +24,16 @@ const MAX_JSON_LENGTH_IN_FLIGHT = 2_000_000;
 export class Queues {
   readonly context: RecipeContext;
   readonly sortKeys: SortKeyGenerator;
-  #producer: Promise<Producer> | null = null;
-  #replacements: Promise<JobReplacer> | null = null;
+  #batcher: Promise<AddBatcher> | null = null;
 
   constructor(context: RecipeContext) {
     this.context = context;
     this.sortKeys = new SortKeyGenerator(context.clock);
   }
 
-  producer(): Promise<Producer> {
-    this.#producer ??= import('./producer.ts').then(({ Producer }) => new Producer(this.context, this.sortKeys));
-    return this.#producer;
-  }
-
-  replacements(): Promise<JobReplacer> {
-    this.#replacements ??= import('./replacements.ts').then(
-      async ({ JobReplacer }) => new JobReplacer(this.context, this.sortKeys, await this.producer()),
-    );
-    return this.#replacements;
+  batcher(): Promise<AddBatcher> {
+    this.#batcher ??= import('./add-batcher.ts').then(({ AddBatcher }) => new AddBatcher(this.context, this.sortKeys));
+    return this.#batcher;
   }
 
   queue<T>(name: string, options: QueueOptions = {}): Queue<T> {
@@ -73,23 +56,26 @@ class StoredQueue<T> implements Queue<T> {
 
   async add(value: T, options: AddOptions = {}): ReturnType<Queue<T>['add']> {
     return inSendSpan(this.#keys.name, async (span) => {
-      const result = await this.#add(toJson(value), options);
-      span?.setJobId(result.id);
-      return result;
+      const add = this.#startAdd(value, options);
+      span?.setJobId(add.id);
+      return { id: add.id, isNew: await add.isNew };
     });
   }
 
-  async #add(json: string, rawOptions: AddOptions): ReturnType<Queue<T>['add']> {
+  /** Throws at once for an invalid job. */
+  #startAdd(value: T, rawOptions: AddOptions, bulk?: AbortController): StartedAdd {
+    const json = serializeValue(value);
     const options = checkOptions(
       'add',
       rawOptions,
-      ['id', 'key', 'concurrency', 'priority', 'after', 'transaction', 'signal', 'timeout'],
+      ['id', 'key', 'concurrency', 'priority', 'transaction', 'signal', 'timeout'],
       {
+        after: () => undefined,
         replace: requireType('boolean'),
       },
     );
     const { context, sortKeys } = this.#queues;
-    const afterMs = toMilliseconds(options.after ?? 0, 'The option `after` of add()');
+    const afterMs = toDelayMs(options.after ?? 0, context.clock, 'The option `after` of add()');
     const sortKey = sortKeys.create(afterMs);
     const id = options.id ?? sortKey;
     checkName(id, 'A job');
@@ -106,32 +92,13 @@ class StoredQueue<T> implements Queue<T> {
         'The option `transaction` of add() must be the transaction that `transact` passes to its function.',
       );
     }
-    const createTimeoutError = (): ClientError => {
-      const text = 'No member responded in time.';
-      if (transaction !== undefined) return new ClientError('Timeout', 'notApplied', `${text} Nothing was added.`);
-      return new ClientError('Timeout', 'unknown', `${text} ${OUTCOME_UNKNOWN_ADVICE}`);
-    };
-    if (options.signal?.aborted === true) throw abortError(options.signal);
-    const timeoutMs = toMilliseconds(options.timeout ?? ADD_TIMEOUT_MS, 'The option `timeout` of add()');
-    const mayCoalesce = options.signal === undefined && options.timeout === undefined;
-    const isNew = await withDeadline(
-      context,
-      { signal: options.signal, timeoutMs, createTimeoutError },
-      async (signal) => {
-        if (replace) return (await this.#queues.replacements()).run(job, signal, mayCoalesce);
-        const producer = await this.#queues.producer();
-        return transaction === undefined
-          ? producer.add(job, signal)
-          : producer.addInTransaction(transaction, job, signal);
-      },
-    ).catch((error: unknown) => {
-      if (transaction !== undefined || !(error instanceof ClientError) || error.outcome === 'unknown') throw error;
-      if (error.code !== 'Aborted' && !(replace && error.code === 'Closed')) throw error;
-      throw new ClientError(error.code, 'unknown', `${error.message} ${OUTCOME_UNKNOWN_ADVICE}`, {
-        cause: error.cause,
-      });
-    });
-    return { id, isNew };
+    const { signal, timeout } = options;
+    if (signal?.aborted === true) throw abortError(signal);
+    const timeoutMs = timeout === undefined ? undefined : toMilliseconds(timeout, 'The option `timeout` of add()');
+    const isNew = this.#queues
+      .batcher()
+      .then((batcher) => batcher.add(job, { replace, transaction, signal, timeoutMs, bulk }));
+    return { id, jsonLength: json.length, isNew };
   }
 
   async addAll(...input: Parameters<Queue<T>['addAll']>): Promise<number> {
@@ -144,47 +111,13 @@ class StoredQueue<T> implements Queue<T> {
       throw argumentTypeError('The first argument of addAll', jobs, 'an iterable of jobs', usage);
     }
     checkOptions('addAll', options, ['signal']);
-    const pendingAdds: Promise<{ readonly isNew: boolean }>[] = [];
     let sentCount = 0;
-    let addedCount = 0;
-    let lengthInFlight = 0;
-    const awaitOldestAdd = async (): Promise<void> => {
-      if ((await pendingAdds.shift())?.isNew === true) addedCount++;
-    };
-    try {
-      for await (const job of jobs) {
-        if (!('value' in Object(job)))
-          throw argumentTypeError('Each job', job, 'an object with the field value', usage);
-        const { value, ...jobOptions } = job;
-        if (options.signal?.aborted === true) throw abortError(options.signal);
-        // Replacements are not batched. To preserve the order within a group, a replacement that has a group key is
-        // sent only when no other add is in flight.
-        const maxInFlight =
-          jobOptions.replace !== true
-            ? MAX_ADDS_IN_FLIGHT
-            : jobOptions.key === undefined
-              ? MAX_REPLACEMENTS_IN_FLIGHT
-              : 1;
-        while (pendingAdds.length >= maxInFlight) await awaitOldestAdd();
-        const json = toJson(value);
-        lengthInFlight += json.length;
-        const pendingAdd = this.#add(json, jobOptions).finally(() => {
-          lengthInFlight -= json.length;
-        });
-        // Avoid an unhandled rejection. The error is thrown later, when the adds are awaited in order.
-        pendingAdd.catch(() => undefined);
-        pendingAdds.push(pendingAdd);
-        span?.setJobCount(++sentCount);
-        while (pendingAdds.length >= maxInFlight || lengthInFlight > MAX_JSON_LENGTH_IN_FLIGHT) await awaitOldestAdd();
-      }
-      while (pendingAdds.length > 0) await awaitOldestAdd();
-      return addedCount;
-    } catch (error) {
-      await Promise.allSettled(pendingAdds);
-      if (!(error instanceof ClientError)) throw error;
-      const text = `${error.message} Other jobs may have been added. If every job has an id, it is safe to retry the whole call.`;
-      throw new ClientError(error.code, 'unknown', text, { cause: error });
-    }
+    return addAll(jobs, options.signal, (job, bulk) => {
+      if (!('value' in Object(job))) throw argumentTypeError('Each job', job, 'an object with the field value', usage);
+      const { value, ...jobOptions } = job;
+      span?.setJobCount(++sentCount);
+      return this.#startAdd(value, jobOptions, bulk);
+    });
   }
 
   async work(handler: Parameters<Queue<T>['work']>[0], rawOptions: WorkOptions<T> = {}): Promise<void> {
@@ -207,62 +140,72 @@ class StoredQueue<T> implements Queue<T> {
     ).run();
   }
 
-  async status(): ReturnType<Queue<T>['status']> {
-    return (await this.#loadControl()).status();
+  status(...[options]: Parameters<Queue<T>['status']>): ReturnType<Queue<T>['status']> {
+    return this.#withControl('status', options, (control) => control.status());
   }
 
-  async waiting(...input: Parameters<Queue<T>['waiting']>): ReturnType<Queue<T>['waiting']> {
-    return (await this.#loadControl()).waiting(...input);
+  waiting(...[options]: Parameters<Queue<T>['waiting']>): ReturnType<Queue<T>['waiting']> {
+    return this.#withControl('waiting', options, (control) => control.waiting(options));
   }
 
-  async running(): ReturnType<Queue<T>['running']> {
-    return (await this.#loadControl()).running();
+  running(...[options]: Parameters<Queue<T>['running']>): ReturnType<Queue<T>['running']> {
+    return this.#withControl('running', options, (control) => control.running());
   }
 
-  async failed(...input: Parameters<Queue<T>['failed']>): ReturnType<Queue<T>['failed']> {
-    return (await this.#loadControl()).failed(...input);
+  failed(...[options]: Parameters<Queue<T>['failed']>): ReturnType<Queue<T>['failed']> {
+    return this.#withControl('failed', options, (control) => control.failed(options));
   }
 
-  async get(id: string): ReturnType<Queue<T>['get']> {
-    return (await this.#loadControl()).get(id);
+  get(...[id, options]: Parameters<Queue<T>['get']>): ReturnType<Queue<T>['get']> {
+    return this.#withControl('get', options, (control) => control.get(id));
   }
 
-  async cancel(...input: Parameters<Queue<T>['cancel']>): Promise<boolean> {
-    return (await this.#loadControl()).cancel(...input);
+  cancel(...[id, options]: Parameters<Queue<T>['cancel']>): ReturnType<Queue<T>['cancel']> {
+    return this.#withControl('cancel', options, (control) => control.cancel(id, options));
   }
 
-  async reschedule(...input: Parameters<Queue<T>['reschedule']>): Promise<boolean> {
-    return (await this.#loadControl()).reschedule(...input);
+  reschedule(...[id, options]: Parameters<Queue<T>['reschedule']>): ReturnType<Queue<T>['reschedule']> {
+    return this.#withControl('reschedule', options, (control) => control.reschedule(id, options));
   }
 
-  async pause(): Promise<void> {
-    return (await this.#loadControl()).pause();
+  pause(...[options]: Parameters<Queue<T>['pause']>): ReturnType<Queue<T>['pause']> {
+    return this.#withControl('pause', options, (control) => control.pause());
   }
 
-  async resume(): Promise<void> {
-    return (await this.#loadControl()).resume();
+  resume(...[options]: Parameters<Queue<T>['resume']>): ReturnType<Queue<T>['resume']> {
+    return this.#withControl('resume', options, (control) => control.resume());
   }
 
-  async retry(id: string): Promise<boolean> {
-    return (await this.#loadControl()).retry(id);
+  retry(...[id, options]: Parameters<Queue<T>['retry']>): ReturnType<Queue<T>['retry']> {
+    return this.#withControl('retry', options, (control) => control.retry(id));
   }
 
-  async discard(id: string): Promise<boolean> {
-    return (await this.#loadControl()).discard(id);
+  discard(...[id, options]: Parameters<Queue<T>['discard']>): ReturnType<Queue<T>['discard']> {
+    return this.#withControl('discard', options, (control) => control.discard(id));
   }
 
-  async retryAll(...input: Parameters<Queue<T>['retryAll']>): Promise<number> {
-    return (await this.#loadControl()).retryAll(...input);
+  retryAll(...[options]: Parameters<Queue<T>['retryAll']>): ReturnType<Queue<T>['retryAll']> {
+    return this.#withControl('retryAll', options, (control) => control.retryAll(options));
   }
 
-  async discardAll(...input: Parameters<Queue<T>['discardAll']>): Promise<number> {
-    return (await this.#loadControl()).discardAll(...input);
+  discardAll(...[options]: Parameters<Queue<T>['discardAll']>): ReturnType<Queue<T>['discardAll']> {
+    return this.#withControl('discardAll', options, (control) => control.discardAll(options));
   }
 
-  async #loadControl(): Promise<QueueControl<T>> {
+  cancelAll(...[options]: Parameters<Queue<T>['cancelAll']>): ReturnType<Queue<T>['cancelAll']> {
+    return this.#withControl('cancelAll', options, (control) => control.cancelAll());
+  }
+
+  /** Calls `use` with a control whose requests all have the call's signal and timeout. */
+  async #withControl<Result>(
+    name: string,
+    options: RequestOptions | undefined,
+    use: (control: QueueControl<T>) => Promise<Result>,
+  ): Promise<Result> {
+    const limits = checkOptions(name, { signal: options?.signal, timeout: options?.timeout }, ['signal', 'timeout']);
     const { QueueControl } = await import('./control.ts');
     const { context, sortKeys } = this.#queues;
-    return new QueueControl<T>(context, this.#keys, sortKeys);
+    return use(new QueueControl<T>(context, this.#keys, sortKeys, limits));
   }
 }
 

@@ -4,15 +4,17 @@
  */
 
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
-import { createdAt, del, key, type Operation, unchangedSince } from '../store/operations.ts';
+import { createdAt, del, key, type Operation, put, unchangedSince } from '../store/operations.ts';
 import type { Entry, RangeResult } from '../store/types.ts';
 import type { Alarm } from './alarm.ts';
-import { parseOpenClaims, parseWorkerName, requeue } from './claims.ts';
+import { BatchScale } from './batch-scale.ts';
+import { markerKey, parseOpenClaims, parseWorkerName, requeue } from './claims.ts';
 import { requeueLegacyClaims } from './legacy/rescue.ts';
 import { startMaintenanceTask, type WorkerScope } from './maintenance-task.ts';
 import { chunk, getWithLimits, packOperations, readAtomically } from './transactions.ts';
 
 const MAX_CONCURRENT_RESCUES = 16;
+const MAX_JOBS_PER_RESCUE = 100;
 
 /**
  * The parts of a rescue that differ between the current storage layout and the legacy layout (see `legacy/format.ts`).
@@ -20,19 +22,28 @@ const MAX_CONCURRENT_RESCUES = 16;
 interface ClaimLayout {
   readonly claimsPrefix: string;
   readonly workersPrefix: string;
-  /** Builds the operations that requeue a claim list's jobs. `listRange` holds the list's key and its subkeys. */
-  readonly requeueAll: (listRange: RangeResult) => Promise<readonly Operation[]>;
+  /**
+   * Builds the operations that requeue a claim list's jobs, and delete it once it has none left.
+   * `listRange` holds the list's key and its subkeys.
+   */
+  readonly requeueAll: (prefix: string, listRange: RangeResult) => Promise<readonly Operation[]>;
 }
 
 /** Starts the rescuer. Whenever a worker leaves the registry, call `ring()` on the result to wake the rescuer. */
 export function startRescuer(scope: WorkerScope): Alarm {
   const { claims, workers, legacy } = scope.keys;
+  const scale = new BatchScale();
   const layouts: readonly ClaimLayout[] = [
-    { claimsPrefix: claims, workersPrefix: workers, requeueAll: async ({ entries }) => requeueClaims(scope, entries) },
+    {
+      claimsPrefix: claims,
+      workersPrefix: workers,
+      requeueAll: async (prefix, { entries }) =>
+        requeueClaims(scope, prefix, entries, scale.apply(MAX_JOBS_PER_RESCUE)),
+    },
     {
       claimsPrefix: legacy.claims,
       workersPrefix: legacy.workers,
-      requeueAll: (listRange) => requeueLegacyClaims(scope, listRange),
+      requeueAll: async (prefix, listRange) => [del({ prefix }), ...(await requeueLegacyClaims(scope, listRange))],
     },
   ];
   return startMaintenanceTask(scope, async () => {
@@ -50,7 +61,7 @@ export function startRescuer(scope: WorkerScope): Alarm {
         .map((list) => ({ layout, list })),
     );
     for (const batch of chunk(orphans, MAX_CONCURRENT_RESCUES)) {
-      await Promise.all(batch.map(({ layout, list }) => rescue(scope, layout, list)));
+      await Promise.all(batch.map(({ layout, list }) => scale.attempt(rescue(scope, layout, list))));
     }
     return orphans.length === 0 ? Number.POSITIVE_INFINITY : 'again';
   });
@@ -66,14 +77,23 @@ async function rescue({ context, signal }: WorkerScope, layout: ClaimLayout, pre
     // Even without a registration, a legacy worker can mark a job as finished. That job must not be requeued.
     unchangedSince({ prefix }, listRange.revision),
   ];
-  const operations = packOperations([del({ prefix }), ...(await layout.requeueAll(listRange))]);
+  const operations = packOperations(await layout.requeueAll(prefix, listRange));
   await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, operations, [], limits));
 }
 
-function requeueClaims({ keys, sortKeys }: WorkerScope, listEntries: readonly Entry[]): Operation[] {
-  return parseOpenClaims(listEntries).map(({ entry, hasStarted }) => {
+function requeueClaims(
+  { keys, sortKeys }: WorkerScope,
+  prefix: string,
+  listEntries: readonly Entry[],
+  maxJobs: number,
+): Operation[] {
+  const claims = parseOpenClaims(listEntries);
+  const batch = claims.slice(0, maxJobs);
+  const requeues = batch.map(({ list, position, entry, hasStarted }) => {
     const { attempt = 0, crashes = 0 } = entry;
     const counters = hasStarted ? { attempt: attempt + 1, crashes: crashes + 1 } : {};
-    return requeue(keys, sortKeys, entry, { ...entry, ...counters, isSuspect: true });
+    return requeue(keys, sortKeys, { claimList: list, position, entry }, { ...entry, ...counters, isSuspect: true });
   });
+  if (batch.length === claims.length) return [del({ prefix }), ...requeues];
+  return [...batch.map(({ position }) => put(markerKey(prefix, position), '')), ...requeues];
 }

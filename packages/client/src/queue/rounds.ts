@@ -9,9 +9,19 @@ import { type Condition, del, get, key, type Operation, put } from '../store/ope
 import type { Entry } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { Admission } from './admission.ts';
-import { cancellationKey, formatClaimList, type ListedJob, markerKey, requeue, startedKey } from './claims.ts';
-import { deleteJob, type JobEntry, jobExists, type Payload, parsePayload } from './entries.ts';
+import {
+  cancellationKey,
+  formatClaimList,
+  isStillWanted,
+  type ListedJob,
+  markerKey,
+  replacementNoticeKey,
+  requeue,
+  startedKey,
+} from './claims.ts';
+import { deleteJob, type JobEntry, type Payload, parsePayload } from './entries.ts';
 import { releaseSlot, type WakeUp } from './groups.ts';
+import { assertInvariant } from './invariant.ts';
 import type { WorkerScope } from './maintenance-task.ts';
 import type { Candidate } from './ready-index.ts';
 import { type Registration, STOPPING } from './registry.ts';
@@ -43,10 +53,14 @@ export interface ClaimedJob extends Claim {
 }
 
 /** What happens to a claimed job when it is acked. */
-export type Outcome =
+export type Outcome = (
   | { readonly type: 'remove' }
   | { readonly type: 'requeue'; readonly nextEntry: JobEntry; readonly error?: string }
-  | { readonly type: 'deadLetter'; readonly key: string; readonly record: string };
+  | { readonly type: 'deadLetter'; readonly key: string; readonly record: string }
+) & {
+  /** Returns a smaller outcome, for members that reject this one as too large. */
+  readonly shrink?: () => Outcome;
+};
 
 export interface Ack {
   readonly claim: Claim;
@@ -177,10 +191,9 @@ export class RoundWriter {
     const unusedKeys = new Set(deadLetters.filter((_, index) => results[index]?.count === 0).map((each) => each.key));
     const conditions = [...unusedKeys].map((name) => key(name).isAbsent());
     const operations = deadLetters.map(({ claim, key: name, record }) =>
-      when(
-        [jobExists(keys, claim.entry)],
-        [put(unusedKeys.delete(name) ? name : `${name}#${sortKeys.nextSuffix()}`, record)],
-      ),
+      when(isStillWanted(keys, claim), [
+        put(unusedKeys.delete(name) ? name : `${name}#${sortKeys.nextSuffix()}`, record),
+      ]),
     );
     return { conditions, operations };
   }
@@ -190,16 +203,21 @@ export class RoundWriter {
     const operations = this.#emptyLists.map((prefix) => del({ prefix }));
     const slotReleases: WakeUp[] = [];
     for (const [list, listAcks] of Map.groupBy(acks, ({ claim }) => claim.claimList)) {
+      assertInvariant(listAcks.length <= list.unackedCount, 'Q2: a claim is acknowledged once');
+      assertInvariant(list.registration === registration, 'Q2: only the holder of a claim acknowledges it');
       const completesList = listAcks.length === list.unackedCount;
       if (completesList) operations.push(del({ prefix: list.key }));
       for (const { claim, outcome } of listAcks) {
         const { entry, position } = claim;
         const cancellation = cancellationKey(keys, list.key, position);
         if (registration.registryHasKey(cancellation)) operations.push(del(cancellation));
+        const notice = replacementNoticeKey(keys, list.key, position);
+        // The notice may still be on its way. That is likely only if the program chose the id.
+        if (!entry.job.endsWith('/') || registration.registryHasKey(notice)) operations.push(del(notice));
         const needsMarker = outcome.type === 'requeue' || entry.group !== undefined;
         if (!completesList && needsMarker) operations.push(put(markerKey(list.key, position), ''));
         if (outcome.type === 'requeue') {
-          operations.push(requeue(keys, sortKeys, entry, outcome.nextEntry, outcome.error));
+          operations.push(requeue(keys, sortKeys, claim, outcome.nextEntry, outcome.error));
           continue;
         }
         operations.push(...deleteJob(keys, entry));

@@ -7,6 +7,7 @@ import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import { del, type Operation } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
 import { Admission } from './admission.ts';
+import { BatchScale } from './batch-scale.ts';
 import { FolderCursor, readPages } from './cursor.ts';
 import { parseEntry, parseObject, putEntry } from './entries.ts';
 import { joinGroup, MAX_GROUP_CONCURRENCY, type WakeUp } from './groups.ts';
@@ -32,7 +33,7 @@ const MIN_SCAN_PAUSE_MS = 500;
 export function startScheduler(scope: WorkerScope): void {
   const scheduler = new Scheduler(scope);
   const { context, keys, registration } = scope;
-  const timer = startMaintenanceTask(scope, () => scheduler.step());
+  const timer = startMaintenanceTask(scope, async () => (await scheduler.scale.attempt(scheduler.step())) ?? 'again');
   void watchPuts(scope, { prefix: keys.schedulerInbox }, registration.heldKey.token, (change) =>
     timer.scheduleIn(change === null ? 0 : parseDueMs(extractSortKey(change.key)) - context.clock.wallMs()),
   );
@@ -40,6 +41,7 @@ export function startScheduler(scope: WorkerScope): void {
 }
 
 class Scheduler {
+  readonly scale = new BatchScale();
   readonly #scope: WorkerScope;
   readonly #admission: Admission;
   readonly #delayedCursor: FolderCursor;
@@ -59,8 +61,8 @@ class Scheduler {
     const { context, signal } = this.#scope;
     const toMs = context.clock.wallMs() + LOOKAHEAD_MS;
     const pages = await readPages(context, signal, [
-      { cursor: this.#delayedCursor, limit: MAX_PROMOTIONS, toMs },
-      { cursor: this.#wakeUpCursor, limit: MAX_WAKE_UPS },
+      { cursor: this.#delayedCursor, limit: this.scale.apply(MAX_PROMOTIONS), toMs },
+      { cursor: this.#wakeUpCursor, limit: this.scale.apply(MAX_WAKE_UPS) },
     ]);
     const nowMs = context.clock.wallMs();
     const getDueMs = ({ key }: Entry): number => parseDueMs(extractSortKey(key));
@@ -77,7 +79,7 @@ class Scheduler {
     // Another worker committed first. Unlike `'again'`, 0 makes this worker wait for its rank-based standby delay
     // before the next step, which avoids further conflicts (see `maintenance-task.ts`).
     if (!commitResults.includes(true)) return 0;
-    if (dueJobs.length === MAX_PROMOTIONS) await this.#expedite();
+    if (dueJobs.length === this.scale.apply(MAX_PROMOTIONS)) await this.#expedite();
     return 'again';
   }
 
@@ -89,7 +91,7 @@ class Scheduler {
     const expeditedJobs = await findJobsToExpedite(this.#scope, clock.wallMs());
     const pauseMs = Math.max(MIN_SCAN_PAUSE_MS, 2 * (clock.monotonicMs() - startedMs));
     // Stop at the first conflict, so that later jobs cannot overtake an earlier job of their group.
-    for (const batch of chunk(expeditedJobs, MAX_PROMOTIONS))
+    for (const batch of chunk(expeditedJobs, this.scale.apply(MAX_PROMOTIONS)))
       if (!(await this.#commitOnce(batch, this.#buildPromotions(batch)))) break;
     this.#nextScanMs = clock.monotonicMs() + pauseMs;
   }
@@ -111,7 +113,7 @@ class Scheduler {
     });
     return this.#commitOnce(
       triggerEntries,
-      await this.#admission.prepare(wakeUps, this.#scope.signal, MAX_GROUP_CONCURRENCY),
+      await this.#admission.prepare(wakeUps, this.#scope.signal, this.scale.apply(MAX_GROUP_CONCURRENCY)),
     );
   }
 

@@ -5,6 +5,8 @@
 import type { Clock } from '../support/clock.ts';
 import type { AttemptRunner } from './attempts.ts';
 import type { JobEntry } from './entries.ts';
+import type { EventLoopMonitor } from './event-loop-monitor.ts';
+import { assertInvariant } from './invariant.ts';
 import { PRIORITIES } from './keys.ts';
 import { QUARANTINE_MS } from './quarantine.ts';
 import type { Ack, ClaimedJob, Outcome } from './rounds.ts';
@@ -40,6 +42,7 @@ interface HeldJob {
 
 export class Slots<T> {
   readonly #clock: Clock;
+  readonly #monitor: EventLoopMonitor;
   readonly #attemptRunner: AttemptRunner<T>;
   readonly #concurrency: number;
   readonly #stopSignal: AbortSignal;
@@ -58,12 +61,14 @@ export class Slots<T> {
 
   constructor(
     clock: Clock,
+    monitor: EventLoopMonitor,
     attemptRunner: AttemptRunner<T>,
     concurrency: number,
     stopSignal: AbortSignal,
     onEnded: (ack: Ack) => void,
   ) {
     this.#clock = clock;
+    this.#monitor = monitor;
     this.#attemptRunner = attemptRunner;
     this.#concurrency = concurrency;
     this.#stopSignal = stopSignal;
@@ -91,7 +96,7 @@ export class Slots<T> {
     return Math.min(...this.#prefetched.map(({ sinceMs }) => sinceMs)) + RELEASE_AFTER_MS - this.#clock.monotonicMs();
   }
 
-  /** Milliseconds until `takeUnrecordedStarts` has something to return. */
+  /** Milliseconds until `findUnrecordedStarts` has something to return. */
   get msUntilStartRecordDue(): number {
     const [oldest] = this.#unrecordedStarts;
     return (oldest?.sinceMs ?? Number.POSITIVE_INFINITY) + RECORD_START_AFTER_MS - this.#clock.monotonicMs();
@@ -114,7 +119,10 @@ export class Slots<T> {
    */
   computeDemand(roundMs: number | null): Demand {
     if (this.remainingExclusiveMs > 0) return { freeSlots: 0, total: 0 };
-    const freeSlots = Math.min(MAX_CLAIM_SIZE, this.#concurrency - this.#running.size);
+    const freeSlots = Math.min(
+      MAX_CLAIM_SIZE,
+      Math.max(0, this.#concurrency - this.#running.size - this.#prefetched.length),
+    );
     const prefetchMs =
       roundMs === null ? 0 : Math.min(MAX_PREFETCH_MS, Math.max(PREFETCH_MS, PREFETCH_ROUNDS * roundMs));
     const target = Math.min(
@@ -137,11 +145,14 @@ export class Slots<T> {
   }
 
   /** Returns the running jobs whose start must be recorded now. */
-  takeUnrecordedStarts(): readonly ClaimedJob[] {
+  findUnrecordedStarts(): readonly ClaimedJob[] {
     const dueMs = this.#clock.monotonicMs() - RECORD_START_AFTER_MS;
-    const dueJobs = [...this.#unrecordedStarts].filter(({ sinceMs }) => sinceMs <= dueMs).slice(0, MAX_CLAIM_SIZE);
-    for (const heldJob of dueJobs) this.#unrecordedStarts.delete(heldJob);
-    return dueJobs.map(({ job }) => job);
+    return [...this.#unrecordedStarts].filter(({ sinceMs }) => sinceMs <= dueMs).map(({ job }) => job);
+  }
+
+  onStartsRecorded(jobs: readonly ClaimedJob[]): void {
+    for (const heldJob of this.#unrecordedStarts)
+      if (jobs.includes(heldJob.job)) this.#unrecordedStarts.delete(heldJob);
   }
 
   releasePrefetched(): void {
@@ -163,9 +174,12 @@ export class Slots<T> {
   }
 
   #fillSlots(): void {
-    while (this.#running.size < this.#concurrency) {
-      const job = this.#prefetched.shift()?.job;
-      if (job === undefined) return;
+    while (
+      this.#running.size < this.#concurrency &&
+      this.hasPrefetched &&
+      this.#monitor.mayStart(() => this.#fillSlots())
+    ) {
+      const { job } = this.#prefetched.shift() as HeldJob;
       const { registration } = job.claimList;
       // Another job may have blocked the process for so long that the worker's lease has expired.
       if (registration.isLost || registration.isPaused || this.#stopSignal.aborted) this.#release(job);
@@ -178,6 +192,11 @@ export class Slots<T> {
     if (!job.isStartRecorded) this.#unrecordedStarts.add(heldJob);
     const isQuarantined = this.#attemptRunner.needsQuarantine(job.entry);
     if (isQuarantined && this.#running.size === 0) this.#exclusiveUntilMs = heldJob.sinceMs + QUARANTINE_MS;
+    assertInvariant(
+      !isQuarantined || !this.heldJobs.some(this.#attemptRunner.needsQuarantine),
+      'Q8: quarantined jobs run one at a time',
+    );
+    void this.#monitor.probeWhile(() => !this.isIdle);
     const running = this.#attemptRunner.run(job).then((outcome: Outcome) => {
       const elapsedMs = this.#clock.monotonicMs() - heldJob.sinceMs;
       this.#averageJobMs += (this.#sampleCount++ === 0 ? 1 : SMOOTHING) * (elapsedMs - this.#averageJobMs);

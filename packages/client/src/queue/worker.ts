@@ -10,9 +10,11 @@ import { toMilliseconds } from '../support/duration.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { AttemptRunner } from './attempts.ts';
 import { Dispatcher } from './dispatcher.ts';
+import { EventLoopMonitor } from './event-loop-monitor.ts';
 import type { QueueKeys } from './keys.ts';
 import type { WorkerScope } from './maintenance-task.ts';
 import { JobPermits, type QueueRate } from './permits.ts';
+import { findNeighbors } from './quarantine.ts';
 import { Registration } from './registry.ts';
 import { startRescuer } from './rescuer.ts';
 import { startScheduler } from './scheduler.ts';
@@ -52,16 +54,29 @@ export class Worker<T> {
     this.#ttlMs = toMilliseconds(ttl, 'The option ttl of work');
     this.#attemptRunner = new AttemptRunner(context, keys, sortKeys, handler, options);
     this.#stopController = new LinkedController(context.closeSignal, signal);
-    this.#slots = new Slots(context.clock, this.#attemptRunner, concurrency, this.#stopController.signal, (ack) =>
-      this.#dispatcher?.onJobEnded(ack),
+    const monitor = new EventLoopMonitor(context.clock, keys.name, this.#ttlMs);
+    this.#slots = new Slots(
+      context.clock,
+      monitor,
+      this.#attemptRunner,
+      concurrency,
+      this.#stopController.signal,
+      (ack) => this.#dispatcher?.onJobEnded(ack),
     );
   }
 
   /** Runs until the caller's signal aborts or the store closes. Resolves once the running jobs have ended. */
   async run(): Promise<void> {
+    const neighbors = findNeighbors(this.#queue.context.clock);
+    const self = {
+      listJobs: () => [...this.#slots.heldJobs, ...(this.#dispatcher?.claiming ?? [])],
+      needsQuarantine: this.#attemptRunner.needsQuarantine,
+    };
+    neighbors.add(self);
     try {
       await trackPendingWork(this.#queue.context, this.#work());
     } finally {
+      neighbors.delete(self);
       this.#stopController.release();
     }
     if (this.#failure !== null) throw this.#failure.error;
@@ -98,7 +113,7 @@ export class Worker<T> {
     const claimController = new LinkedController(this.#stopController.signal, registration.heldKey.signal);
     const scope: WorkerScope = { context, keys, sortKeys, registration, signal: claimController.signal };
     const permits = rate === null ? null : new JobPermits(scope, rate, (error) => this.#fail(error));
-    const dispatcher = new Dispatcher(scope, this.#slots, this.#attemptRunner, permits);
+    const dispatcher = new Dispatcher(scope, this.#slots, this.#attemptRunner, permits, findNeighbors(context.clock));
     this.#dispatcher = dispatcher;
     for (const signal of [claimController.signal, registration.heldKey.leaseLostSignal]) {
       signal.addEventListener('abort', dispatcher.alarm.wake, { once: true });

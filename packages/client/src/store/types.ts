@@ -181,9 +181,9 @@ export interface AddOptions extends RequestOptions, ConcurrencyAlias {
   readonly concurrency?: number | undefined;
   /** Workers claim a job only when no job of a higher priority is ready. Default: `normal`. */
   readonly priority?: Priority | undefined;
-  /** Delay before the job may start. */
-  readonly after?: Duration | undefined;
-  /** Overwrites the waiting job that has this `id`. If there is none, adds the job even if the id was used before. */
+  /** Delay before the job may start, or the time at which it may. */
+  readonly after?: Duration | Date | undefined;
+  /** Takes the place of the job with this `id`: a waiting one is removed, and a running one is not run again. */
   readonly replace?: boolean | undefined;
   /**
    * The transaction that `transact` passes to its callback. The job is stored atomically with the transaction's other
@@ -203,10 +203,9 @@ export interface QueueOptions {
   readonly rateLimit?: { readonly limit: number; readonly per: Duration } | undefined;
 }
 
-export interface BulkOptions {
+export interface BulkOptions extends RequestOptions {
   /** Selects only jobs that failed at least this long ago. */
   readonly olderThan?: Duration | undefined;
-  readonly signal?: AbortSignal | undefined;
 }
 
 /** A job as `get` returns it. Times are Unix timestamps in milliseconds. */
@@ -246,7 +245,9 @@ export interface Queue<T> {
    * Lists the dead-lettered jobs in the order of their ids, each with its last error. `details` has that error's stack
    * and causes, if any. The list starts at `fromId`, and has at most `limit` jobs (default: no limit).
    */
-  failed(options?: { readonly fromId?: string | undefined; readonly limit?: number | undefined }): Promise<
+  failed(
+    options?: RequestOptions & { readonly fromId?: string | undefined; readonly limit?: number | undefined },
+  ): Promise<
     readonly {
       readonly id: string;
       readonly key?: string | undefined;
@@ -259,7 +260,9 @@ export interface Queue<T> {
     }[]
   >;
   /** Counts the waiting jobs and the jobs that workers have claimed. */
-  status(): Promise<{ readonly waiting: number; readonly running: number; readonly isPaused: boolean }>;
+  status(
+    options?: RequestOptions,
+  ): Promise<{ readonly waiting: number; readonly running: number; readonly isPaused: boolean }>;
   /**
    * Lists waiting jobs in the order in which they will start, followed by those that are blocked because their group
    * (the jobs with the same `key`) is at its concurrency limit.
@@ -267,7 +270,7 @@ export interface Queue<T> {
    * `dueMs` is a Unix timestamp, `attempt` the number of attempts so far, and `error` the error of the last attempt.
    * Default `limit`: 100.
    */
-  waiting(options?: { readonly limit?: number | undefined }): Promise<
+  waiting(options?: RequestOptions & { readonly limit?: number | undefined }): Promise<
     readonly {
       readonly id: string;
       readonly key?: string | undefined;
@@ -279,7 +282,7 @@ export interface Queue<T> {
     }[]
   >;
   /** Lists the jobs that workers have claimed. */
-  running(): Promise<
+  running(options?: RequestOptions): Promise<
     readonly {
       readonly id: string;
       readonly key?: string | undefined;
@@ -291,21 +294,23 @@ export interface Queue<T> {
     }[]
   >;
   /** Looks up a job. Resolves with null unless it is waiting, running or dead-lettered. */
-  get(id: string): Promise<JobDetails<T> | null>;
+  get(id: string, options?: RequestOptions): Promise<JobDetails<T> | null>;
   /**
    * Removes a waiting job. With `running: true`, a running job is removed too, and its `signal` is aborted. Resolves
    * with false if there is no such job.
    */
-  cancel(id: string, options?: { readonly running?: boolean | undefined }): Promise<boolean>;
-  /** Sets a waiting job's due time to now plus `options.after`. Resolves with false if no such job is waiting. */
-  reschedule(id: string, options: { readonly after: Duration }): Promise<boolean>;
+  cancel(id: string, options?: RequestOptions & { readonly running?: boolean | undefined }): Promise<boolean>;
+  /** Removes the waiting and delayed jobs that were added before the call, and resolves with their number. */
+  cancelAll(options?: RequestOptions): Promise<number>;
+  /** Sets a waiting job's due time to a date, or to now plus a delay. Resolves with false if no such job is waiting. */
+  reschedule(id: string, options: RequestOptions & { readonly after: Duration | Date }): Promise<boolean>;
   /** Stops all workers from claiming jobs until `resume`. Jobs can still be added, and running jobs finish. */
-  pause(): Promise<void>;
-  resume(): Promise<void>;
+  pause(options?: RequestOptions): Promise<void>;
+  resume(options?: RequestOptions): Promise<void>;
   /** Requeues a dead-lettered job and resets its attempts. Resolves with false if no such job has failed. */
-  retry(id: string): Promise<boolean>;
+  retry(id: string, options?: RequestOptions): Promise<boolean>;
   /** Deletes a dead-lettered job and frees its id. Resolves with false if no such job has failed. */
-  discard(id: string): Promise<boolean>;
+  discard(id: string, options?: RequestOptions): Promise<boolean>;
   /**
    * Requeues dead-lettered jobs in the order in which they failed, and resolves with the number requeued. After an
    * error, some jobs may already have been requeued.
@@ -548,7 +553,7 @@ export interface RemoteStore extends Store {
   readonly registers: import('../registers/types.ts').Registers;
   members(options?: RequestOptions): Promise<readonly ClusterMember[]>;
   /** Queries every known member. A member that fails is reported in the result, and never causes a rejection. */
-  status(): Promise<readonly MemberStatus[]>;
+  status(options?: RequestOptions): Promise<readonly MemberStatus[]>;
 }
 
 /** @deprecated Use `RequestOptions`. */

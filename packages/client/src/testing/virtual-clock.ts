@@ -2,8 +2,7 @@ import type { Clock } from '../support/clock.ts';
 // The client imports these modules lazily. Preload them, so that virtual time does not advance during the file reads.
 import '../recipes/schedule/cron.ts';
 import '../queue/control.ts';
-import '../queue/producer.ts';
-import '../queue/replacements.ts';
+import '../queue/add-batcher.ts';
 import '../queue/worker.ts';
 
 interface Timer {

@@ -1,0 +1,24 @@
+/** Converts the values and due times that programs pass to a queue. */
+import { toJson } from '../recipes/shared/arguments.ts';
+import type { Duration } from '../store/types.ts';
+import type { Clock } from '../support/clock.ts';
+import { toMilliseconds } from '../support/duration.ts';
+import { misuseError } from '../support/error.ts';
+
+let hasWarnedOfError = false;
+
+export function serializeValue(value: unknown): string {
+  return toJson(value, (path) => {
+    if (hasWarnedOfError) return;
+    hasWarnedOfError = true;
+    const message = `A job's ${path} is an Error, whose message and stack JSON drops. Pass the fields that the job needs.`;
+    process.emitWarning(message, { code: 'ErrorInValue' });
+  });
+}
+
+/** A date in the past means no delay. */
+export function toDelayMs(after: Duration | Date, clock: Clock, name: string): number {
+  if (!(after instanceof Date)) return toMilliseconds(after, name);
+  if (Number.isNaN(after.getTime())) throw misuseError(`${name} is an invalid Date. Check how it was parsed.`);
+  return Math.max(0, after.getTime() - clock.wallMs());
+}
