@@ -114,7 +114,9 @@ class Call {
         return await connection.call(method, message, options, this.#type === 'read');
       } catch (error) {
         const failure = classifyOrRethrow(error);
-        const outcome = this.#type === 'read' || failure.isRejected ? 'notApplied' : 'unknown';
+        // etcd checks its quota again while it applies a write, and then reports the error without undoing it.
+        const isRejected = failure.isRejected && failure.code !== 'NoSpace';
+        const outcome = this.#type === 'read' || isRejected ? 'notApplied' : 'unknown';
         this.#throwIfAbortedOrTimedOut(outcome);
         if (outcome === 'unknown' || failure.remedy === 'none') throw toClientError(failure, outcome, error);
         await this.#prepareRetry(connection, failure, error);
