@@ -1,5 +1,5 @@
-import { get, put } from '../store/operations.ts';
-import type { Change, Entry, Lease, RateLimit, RequestOptions, Store } from '../store/types.ts';
+import { del, get, put } from '../store/operations.ts';
+import type { Change, Entry, Lease, RangeResult, RateLimit, RequestOptions, Store } from '../store/types.ts';
 import { Backoff } from '../support/backoff.ts';
 import { Moment } from '../support/clock.ts';
 import { toMilliseconds } from '../support/duration.ts';
@@ -17,6 +17,12 @@ import { isDirectChild } from './shared/waiter.ts';
  * reserving the permit and using it.
  */
 const MARGIN_MS = 1_000;
+/**
+ * Each new leader renews all leases, so a long one may never end. From this window on, a permit's key therefore also
+ * names a time after which any process deletes it. That time allows for this much clock skew.
+ */
+const LONG_WINDOW_MS = 600_000;
+const MAX_DELETES = 100;
 
 /**
  * A sliding-window rate limit across processes. Permits in use are stored in keys whose leases last for the window, so
@@ -117,17 +123,41 @@ export class SharedRateLimit implements RateLimit {
     const backoff = new Backoff(clock);
     for (;;) {
       const range = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
+      const expired = range.entries.filter((entry) => parseExpiryMs(entry) <= clock.wallMs()).slice(0, MAX_DELETES);
+      if (expired.length > 0) {
+        await retryUntilAnswered(this.#context, signal, (limits) =>
+          store.txn(
+            [],
+            expired.map(({ key }) => del(key)),
+            [],
+            limits,
+          ),
+        );
+        continue;
+      }
       const freePermits = this.#limit - this.#countPermits(range.entries);
       if (freePermits <= 0) {
-        // An update can free permits too: job queue workers release unused permits by lowering their key's count.
-        const mayFreePermits = (change: Change): boolean => change.type === 'delete' || change.entry.version > 1;
-        await waitForChange(this.#context, span, range.revision, signal, mayFreePermits);
+        await this.#waitForFreePermits(range, signal);
         continue;
       }
       const reservation = await this.#tryReserve(Math.min(freePermits, getWantedCount()), signal);
       if (reservation !== null) return reservation;
       await backoff.wait(signal);
     }
+  }
+
+  async #waitForFreePermits({ entries, revision }: RangeResult, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#context;
+    const expiryMs = entries.reduce((min, entry) => Math.min(min, parseExpiryMs(entry)), Number.POSITIVE_INFINITY);
+    const controller = new LinkedController(signal);
+    // An update can free permits too: job queue workers release unused permits by lowering their key's count.
+    const mayFreePermits = (change: Change): boolean => change.type === 'delete' || change.entry.version > 1;
+    const waits = [waitForChange(this.#context, { prefix: this.#prefix }, revision, controller.signal, mayFreePermits)];
+    if (Number.isFinite(expiryMs)) waits.push(clock.sleep(expiryMs - clock.wallMs(), controller.signal));
+    await Promise.race(waits).finally(() => {
+      controller.release();
+      controller.abort();
+    });
   }
 
   #countPermits(entries: readonly Entry[]): number {
@@ -142,7 +172,8 @@ export class SharedRateLimit implements RateLimit {
   async #tryReserve(permits: number, signal: AbortSignal): Promise<Reservation | null> {
     const requestedAt = new Moment(this.#context.clock);
     const lease = await grantLease(this.#context, { ttlMs: this.#perMs + this.#marginMs, keepAlive: false, signal });
-    const key = `${this.#prefix}${lease.id.toString(16)}`;
+    const expiryMs = Math.ceil(this.#context.clock.wallMs() + this.#perMs + this.#marginMs + LONG_WINDOW_MS);
+    const key = `${this.#prefix}${lease.id.toString(16)}${this.#perMs < LONG_WINDOW_MS ? '' : `@${expiryMs}`}`;
     const putPermits = put(key, String(permits), { lease });
     try {
       const { read } = await this.#context.store.txn([], [putPermits, get({ prefix: this.#prefix })], [], { signal });
@@ -158,4 +189,8 @@ export class SharedRateLimit implements RateLimit {
     revokeInBackground(this.#context, lease);
     return null;
   }
+}
+
+function parseExpiryMs({ key }: Entry): number {
+  return Number(/@(\d+)$/.exec(key)?.[1] ?? Number.POSITIVE_INFINITY);
 }
