@@ -1,9 +1,9 @@
-import { get, put } from '../../store/operations.ts';
+import { get, key, type Operation, put } from '../../store/operations.ts';
 import type { ScheduledRun, Store } from '../../store/types.ts';
 import { backoffDelayMs } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { toMilliseconds } from '../../support/duration.ts';
-import { misuseError } from '../../support/error.ts';
+import { ClientError, misuseError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { checkFunction, checkOptions, requireType } from '../../support/options.ts';
 import { campaign } from '../election.ts';
@@ -30,7 +30,12 @@ interface ScheduleDetails {
   readonly definition: string;
   /** The due time of the run that is unfinished. */
   readonly dueMs?: number | undefined;
+  /** How many attempts in a row have begun and recorded no end, and the fencing token of the last. */
+  readonly lostAttempts?: number | undefined;
+  readonly token?: number;
 }
+
+type RunDetails = Omit<ScheduleDetails, 'definition'>;
 
 type Options = Parameters<Store['schedule']>[2];
 
@@ -50,15 +55,15 @@ export async function schedule(
   const { signal, ttl = DEFAULT_TTL_MS, onError = (error) => warnRunFailed(name, error) } = options;
   const ttlMs = toMilliseconds(ttl, 'The option ttl of schedule');
   const timetable = await createTimetable(options);
-  const runner = new ScheduleRunner(asLongRunning(context), `schedules/${name}`, timetable, work);
+  const report = (error: unknown): void => callListenerSafely('onError of schedule', () => onError(error));
+  const runner = new ScheduleRunner(asLongRunning(context), `schedules/${name}`, timetable, work, report);
   const stopController = new LinkedController(context.closeSignal, signal);
   try {
     while (!stopController.signal.aborted) {
       const acquireOptions = { signal: stopController.signal, ttlMs, value: '', allowsUnleasedKeys: true };
       await campaign(context, runner.key, (term) => runner.serve(term), acquireOptions);
       if (runner.failure === null) return;
-      const { error } = runner.failure;
-      callListenerSafely('onError of schedule', () => onError(error));
+      report(runner.failure.error);
       // During the backoff another process can take over, in case the failure is specific to this process.
       await runner.backOff(stopController.signal);
     }
@@ -108,11 +113,19 @@ class ScheduleRunner {
   readonly #context: RecipeContext;
   readonly #timetable: Timetable;
   readonly #work: (run: ScheduledRun) => unknown;
+  readonly #report: (error: unknown) => void;
   #retryCount = 0;
 
-  constructor(context: RecipeContext, key: string, timetable: Timetable, work: (run: ScheduledRun) => unknown) {
-    this.key = key;
-    this.#detailsKey = `${key}\0details`;
+  constructor(
+    context: RecipeContext,
+    name: string,
+    timetable: Timetable,
+    work: (run: ScheduledRun) => unknown,
+    report: (error: unknown) => void,
+  ) {
+    this.#report = report;
+    this.key = name;
+    this.#detailsKey = `${name}\0details`;
     this.#context = context;
     this.#timetable = timetable;
     this.#work = work;
@@ -124,25 +137,47 @@ class ScheduleRunner {
     const { signal } = term;
     const { definition, startsImmediately } = this.#timetable;
     this.failure = null;
+    let hasBackedOff = false;
     while (!signal.aborted) {
       const { lastRunMs, details } = await this.#readState(signal);
       if (lastRunMs === null ? !startsImmediately : details?.definition !== definition) {
         // A new or changed cron pattern takes effect now, so its past occurrences do not count as missed runs.
         const isRedefined = details !== null && lastRunMs !== UNFINISHED && !startsImmediately;
         const baselineMs = lastRunMs === null || isRedefined ? clock.wallMs() : lastRunMs;
-        if (!(await this.#writeState(term, baselineMs, details?.dueMs))) await this.#waitAfterLostTerm(signal);
+        if (!(await this.#writeState(term, baselineMs, details ?? {}))) await this.#waitAfterLostTerm(signal);
         continue;
       }
       const isUnfinished = lastRunMs === null || !(lastRunMs > UNFINISHED);
+      const lostAttempts = isUnfinished ? (details?.lostAttempts ?? 0) : 0;
+      if (lostAttempts > 0 && !hasBackedOff) {
+        this.#report(lostRunError(lostAttempts));
+        await this.backOff(signal, lostAttempts - 1);
+        hasBackedOff = true;
+        continue;
+      }
       const dueMs = isUnfinished
         ? (details?.dueMs ?? clock.wallMs())
         : await this.#timetable.waitUntilDue(lastRunMs, clock, signal);
       const startedMs = clock.wallMs();
-      if (!(await this.#writeState(term, UNFINISHED, dueMs))) await this.#waitAfterLostTerm(signal);
-      else if (!(await this.#run(term, dueMs))) return;
-      // A completed run is recorded even if the program stopped the schedule meanwhile.
-      else await this.#writeState(term, startedMs, undefined, term.leaseLostSignal);
+      const attempt = { dueMs, lostAttempts: lostAttempts + 1, token: term.token };
+      if (!(await this.#writeState(term, UNFINISHED, attempt))) await this.#waitAfterLostTerm(signal);
+      else if (await this.#run(term, dueMs)) await this.#recordCompletion(term, startedMs, attempt);
+      else return void (await this.#writeState(term, UNFINISHED, { dueMs }, term.leaseLostSignal));
     }
+  }
+
+  /** A completed run counts even if the schedule was stopped or the lease lost, unless another attempt has begun. */
+  async #recordCompletion(term: Ownership, startedMs: number, attempt: RunDetails): Promise<void> {
+    if (!term.isLost) return void (await this.#writeState(term, startedMs, {}, term.leaseLostSignal));
+    await this.#context.store.txn([key(this.#detailsKey).is(this.#format(attempt))], this.#putState(startedMs, {}));
+  }
+
+  #format(details: RunDetails): string {
+    return JSON.stringify({ ...details, definition: this.#timetable.definition });
+  }
+
+  #putState(lastRunMs: number, details: RunDetails): Operation[] {
+    return [put(this.key, String(lastRunMs)), put(this.#detailsKey, this.#format(details))];
   }
 
   async #readState(
@@ -159,11 +194,11 @@ class ScheduleRunner {
     };
   }
 
-  async backOff(signal: AbortSignal): Promise<void> {
+  async backOff(signal: AbortSignal, retryCount = this.#retryCount++): Promise<void> {
     const { clock } = this.#context;
     const maxMs = this.#timetable.msUntilNextRun(clock.wallMs());
     const policy = { initialMs: FIRST_RETRY_MS, maxMs, jitter: [0.75, 1.25] } as const;
-    await clock.sleep(backoffDelayMs(policy, this.#retryCount++, clock.random()), signal);
+    await clock.sleep(backoffDelayMs(policy, retryCount, clock.random()), signal);
   }
 
   /**
@@ -199,14 +234,8 @@ class ScheduleRunner {
   }
 
   /** Writes the schedule's state, fenced by the leadership term. Returns false if leadership was lost. */
-  async #writeState(
-    term: Ownership,
-    lastRunMs: number,
-    dueMs: number | undefined,
-    signal = term.signal,
-  ): Promise<boolean> {
-    const details: ScheduleDetails = { definition: this.#timetable.definition, dueMs };
-    const changes = [put(this.key, String(lastRunMs)), put(this.#detailsKey, JSON.stringify(details))];
+  async #writeState(term: Ownership, lastRunMs: number, details: RunDetails, signal = term.signal): Promise<boolean> {
+    const changes = this.#putState(lastRunMs, details);
     const { succeeded } = await retryUntilAnswered(this.#context, signal, (limits) =>
       this.#context.store.txn([term.held], changes, [], limits),
     );
@@ -216,4 +245,13 @@ class ScheduleRunner {
 
 function warnRunFailed(name: string, error: unknown): void {
   process.emitWarning(`The schedule ${name} failed and will be retried: ${errorText(error)}`);
+}
+
+function lostRunError(attempts: number): ClientError {
+  const problem = `Attempt ${attempts} of a run did not finish: its process died, was cut off, or blocked its event loop for half of its ttl`;
+  return new ClientError(
+    'LeaseLost',
+    'unknown',
+    `${problem}. If the run computes, use a worker thread or raise the option ttl.`,
+  );
 }
