@@ -6,12 +6,12 @@
  *   given up its claim.
  * - `started/POSITION`: the job has started. Written only if the claim itself did not record the start.
  * - `progress/POSITION`: the job's last progress report.
- * - `replaced/POSITION`: a newer job has this job's id, so it is never requeued or dead-lettered.
+ * - `replaced/POSITION`: a newer job has this job's id, so it is never requeued.
  *
  * A job whose payload has been deleted is finished. Such a job needs a marker only if it belongs to a group (jobs that
  * share a `key` and a concurrency limit; see groups.ts).
  */
-import { type Condition, key, type Operation, put } from '../store/operations.ts';
+import { key, type Operation, put } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
 import {
   deleteJob,
@@ -83,15 +83,10 @@ export function replacementNoticeKey(keys: QueueKeys, listKey: string, position:
   return `${cancellationKey(keys, listKey, position)}/replaced`;
 }
 
-export interface ClaimedEntry {
+interface ClaimedEntry {
   readonly claimList: { readonly key: string };
   readonly position: number;
   readonly entry: JobEntry;
-}
-
-/** The conditions under which a claimed job outlives its claim. */
-export function isStillWanted(keys: QueueKeys, { claimList, position, entry }: ClaimedEntry): Condition[] {
-  return [jobExists(keys, entry), key(replacedKey(claimList.key, position)).isAbsent()];
 }
 
 /** Extracts the worker's name from a key under `prefix`, the key prefix of the claim lists. */
@@ -128,8 +123,8 @@ export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
 
 /**
  * Requeues a claimed job as `newEntry`. The job keeps its concurrency slot in its group. The job may already be
- * finished, because the application cancelled or replaced it, or committed `job.done`. In that case, its remaining keys are deleted
- * instead (Q2 in SPEC.md).
+ * finished, because the application cancelled or replaced it, or committed `job.done`. In that case, its remaining keys
+ * are deleted instead (Q2 in SPEC.md).
  */
 export function requeue(
   keys: QueueKeys,
@@ -142,7 +137,8 @@ export function requeue(
   const operations = [putWaiting(keys, error === undefined ? newEntry : { ...newEntry, hasError: true })];
   if (newEntry.sortKey !== claimedEntry.sortKey) operations.push(putNewSortKey(keys, newEntry));
   if (error !== undefined) operations.push(put(`${keys.errors}${claimedEntry.job}`, error));
-  return when(isStillWanted(keys, claim), operations, [
+  const isNotReplaced = key(replacedKey(claim.claimList.key, claim.position)).isAbsent();
+  return when([jobExists(keys, claimedEntry), isNotReplaced], operations, [
     ...deleteJob(keys, claimedEntry),
     ...releaseSlot(keys, sortKeys, claimedEntry),
   ]);

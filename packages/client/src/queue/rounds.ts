@@ -12,14 +12,13 @@ import { Admission } from './admission.ts';
 import {
   cancellationKey,
   formatClaimList,
-  isStillWanted,
   type ListedJob,
   markerKey,
   replacementNoticeKey,
   requeue,
   startedKey,
 } from './claims.ts';
-import { deleteJob, type JobEntry, type Payload, parsePayload } from './entries.ts';
+import { deleteJob, type JobEntry, jobExists, type Payload, parsePayload } from './entries.ts';
 import { releaseSlot, type WakeUp } from './groups.ts';
 import { assertInvariant } from './invariant.ts';
 import type { WorkerScope } from './maintenance-task.ts';
@@ -191,9 +190,10 @@ export class RoundWriter {
     const unusedKeys = new Set(deadLetters.filter((_, index) => results[index]?.count === 0).map((each) => each.key));
     const conditions = [...unusedKeys].map((name) => key(name).isAbsent());
     const operations = deadLetters.map(({ claim, key: name, record }) =>
-      when(isStillWanted(keys, claim), [
-        put(unusedKeys.delete(name) ? name : `${name}#${sortKeys.nextSuffix()}`, record),
-      ]),
+      when(
+        [jobExists(keys, claim.entry)],
+        [put(unusedKeys.delete(name) ? name : `${name}#${sortKeys.nextSuffix()}`, record)],
+      ),
     );
     return { conditions, operations };
   }
