@@ -15,7 +15,6 @@ import { follow } from './follow.ts';
 import { lock } from './lock.ts';
 import { rateLimit } from './rate-limit.ts';
 import { register } from './register.ts';
-import { schedule } from './schedule/schedule.ts';
 import type { RecipeContext } from './shared/context.ts';
 import { HealthProbe } from './shared/health-probe.ts';
 import { watchValue } from './value.ts';
@@ -73,7 +72,7 @@ export function withRecipes(store: BasicStore, clock: Clock = systemClock): Stor
     lead: (...input) => lead(context, ...input),
     register: (...input) => register(context, ...input),
     queue: (...input) => queues.queue(...input),
-    schedule: (...input) => schedule(context, ...input),
+    schedule: async (...input) => (await import('./schedule/schedule.ts')).schedule(context, ...input),
     rateLimit: (...input) => rateLimit(context, ...input),
     breakerVotes: () => breakerVotes(context),
     close,

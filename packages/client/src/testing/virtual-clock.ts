@@ -1,6 +1,7 @@
 import type { Clock } from '../support/clock.ts';
 // The client imports these modules lazily. Preload them, so that virtual time does not advance during the file reads.
 import '../recipes/schedule/cron.ts';
+import '../recipes/schedule/schedule.ts';
 import '../queue/control.ts';
 import '../queue/add-batcher.ts';
 import '../queue/worker.ts';
