@@ -96,6 +96,8 @@ test('a one-off call fails immediately with NoSpace if the store is full', async
   const { connection, store } = openStore();
   const noSpaceError = new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: mvcc: database space exceeded');
   connection.getRejection = (method) => (method === 'Range' ? null : noSpaceError);
-  await expect(store.queue('mail').add('x')).rejects.toMatchObject({ code: 'NoSpace', outcome: 'notApplied' });
+  await expect(store.queue('mail').add('x')).rejects.toMatchObject({ code: 'NoSpace' });
+  // etcd can report this error for a write that it has applied.
+  await expect(store.put('a', '1')).rejects.toMatchObject({ code: 'NoSpace', outcome: 'unknown' });
   await expect(store.lock('index')).rejects.toMatchObject({ code: 'NoSpace', outcome: 'notApplied' });
 });

@@ -69,6 +69,27 @@ test('each attempt has a span linked to the producer span, and is recorded in me
   expect(getDataPoints('polder.job.wait.duration')).toMatchObject([{ value: { count: 2 } }]);
 });
 
+test('a failed job keeps the link to its producer when it is retried', async () => {
+  await using member = await startMember();
+  await using store = inProcess(member);
+  const exporter = new InMemorySpanExporter();
+  trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }));
+  contexts.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
+  const queue = store.queue('mail');
+  await queue.add('x');
+  for (const stop of [new AbortController(), new AbortController()]) {
+    await queue.work(() => Promise.reject(new Error('no')), {
+      attempts: 1,
+      signal: stop.signal,
+      onEnd: () => stop.abort(),
+    });
+    await queue.retryAll();
+  }
+  const spans = exporter.getFinishedSpans();
+  const producer = spans.find(({ name }) => name === 'send mail')?.spanContext().spanId;
+  expect(spans.flatMap(({ links }) => links.map(({ context }) => context.spanId))).toEqual([producer, producer]);
+});
+
 test('each `add` or `addAll` has one producer span, which records errors and is linked from its jobs', async () => {
   await using member = await startMember();
   await using store = inProcess(member);

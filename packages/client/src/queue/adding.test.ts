@@ -1,0 +1,76 @@
+import { expect, test } from 'vitest';
+import { startVirtualStore } from '../testing/virtual-store.ts';
+
+const HOUR = 3_600_000;
+
+test('a burst that takes longer than the default timeout is stored completely', async () => {
+  const { store, client, clock } = startVirtualStore();
+  client.maxLatencyMs = 1_000;
+  const queue = store.queue('a');
+  await Promise.all(Array.from({ length: 700 }, (_, index) => queue.add(index, { id: String(index), key: 'k' })));
+  expect(clock.monotonicMs()).toBeGreaterThan(5_000);
+  expect(await queue.status()).toMatchObject({ waiting: 700 });
+});
+
+test('add, addAll and replace share the order of a key (Q5)', async () => {
+  const { store, clock } = startVirtualStore();
+  const queue = store.queue('a');
+  const started: unknown[] = [];
+  void queue.work(({ value }) => started.push(value));
+  await Promise.all([
+    queue.add(1, { key: 'k', id: 'r', replace: true }),
+    queue.addAll([2, 3].map((value) => ({ value, key: 'k' }))),
+    queue.add(4, { key: 'k' }),
+  ]);
+  await clock.sleep(1_000);
+  expect(started).toEqual([1, 2, 3, 4]);
+});
+
+test('addAll stores nothing after a job that is too large, and names its size (Q5)', async () => {
+  const { store, server } = startVirtualStore();
+  server.maxRequestBytes = 5_000;
+  const queue = store.queue('a');
+  const jobs = ['first', 'x'.repeat(6_000), 'last'].map((value) => ({ value, key: 'k' }));
+  await expect(queue.addAll(jobs)).rejects.toThrow('6002 bytes');
+  expect(await queue.waiting()).toMatchObject([{ value: 'first' }]);
+});
+
+test('a value that JSON would empty is rejected or reported with its path', async () => {
+  const { store, warnings } = startVirtualStore();
+  const queue = store.queue('a');
+  await expect(queue.add({ to: [new Set([1])] })).rejects.toThrow('value.to.0 is a Map or a Set');
+  await queue.add([new Map(), Object.assign(new Set([1]), { toJSON: () => 'set' })]);
+  expect(await queue.waiting()).toMatchObject([{ value: [{}, 'set'] }]);
+  await queue.addAll([1, 2].map(() => ({ value: { cause: new Error('no') } })));
+  expect(warnings).toEqual([expect.stringContaining('value.cause is an Error')]);
+});
+
+test('a job is delayed until a date', async () => {
+  const { store, clock } = startVirtualStore();
+  const queue = store.queue('a');
+  await expect(queue.add(1, { after: new Date('never') })).rejects.toMatchObject({ code: 'Misused' });
+  await queue.add(1, { id: 'past', after: new Date(0) });
+  await queue.add(1, { id: 'later', after: new Date(clock.wallMs() + HOUR) });
+  await clock.sleep(HOUR - 1_000);
+  expect([await queue.get('past'), await queue.get('later')]).toMatchObject([
+    { state: 'waiting' },
+    { state: 'delayed' },
+  ]);
+  await clock.sleep(2_000);
+  expect(await queue.get('later')).toMatchObject({ state: 'waiting' });
+});
+
+test('ids expire and are swept although each new leader renews their lease', async () => {
+  const { store, server, clock } = startVirtualStore();
+  const queue = store.queue('a');
+  await queue.addAll(['reused', 'forgotten'].map((id) => ({ id, value: 1 })));
+  await clock.sleep(20 * HOUR);
+  server.changeLeader();
+  expect(await queue.add(1, { id: 'reused' })).toMatchObject({ isNew: false });
+  await clock.sleep(6 * HOUR);
+  expect(await queue.add(1, { id: 'reused' })).toMatchObject({ isNew: true });
+  clock.random = () => 0.001;
+  await queue.add(1, { id: 'sweeper' });
+  await clock.sleep(1_000);
+  expect((await store.get('queues/a/ids/forgotten')).entry).toBeNull();
+});
