@@ -53,10 +53,15 @@ async function buildClusterExpression(name: string): Promise<string> {
   return `await start(${JSON.stringify(options)})`;
 }
 
-async function runWithStore(name: string, prelude: string, samples: readonly string[]): Promise<readonly string[]> {
+async function runWithStore(
+  name: string,
+  prelude: string,
+  samples: readonly string[],
+  files = {},
+): Promise<readonly string[]> {
   const calls = samples.map((code) => `await sample(async (store, signal) => {\nvoid store, signal;\n${code}});\n`);
   const endpoints = `const endpoints = ${await buildClusterExpression('first')};`;
-  return runSamples(name, [SERVER_PRELUDE, CLIENT_PRELUDE, endpoints, prelude, ...calls].join('\n'));
+  return runSamples(name, [SERVER_PRELUDE, CLIENT_PRELUDE, endpoints, prelude, ...calls].join('\n'), files);
 }
 
 it('the samples in docs/CLIENT.md compile and behave as documented', async () => {
@@ -75,7 +80,8 @@ it('the samples in docs/CLIENT.md compile and behave as documented', async () =>
 });
 
 it('the samples in docs/QUEUES.md and docs/QUEUE-PAGE.md compile and behave as documented', async () => {
-  const [jobsSample = '', rateLimitSample = '', scheduleSample = '', ...others] = await readSamples('QUEUES');
+  const [jobsSample = '', renderSample, poolSample, rateLimitSample = '', scheduleSample = '', ...others] =
+    await readSamples('QUEUES');
   const [pageSample = '', metricsSample = '', ...rest] = await readSamples('QUEUE-PAGE');
   expect([...others, ...rest]).toEqual([]);
   const port = await freePort();
@@ -85,18 +91,26 @@ const app = express();
 app.listen(${port}, '127.0.0.1');
 const userOf = async ({ headers }: { headers: object }) => ('cookie' in headers ? { isOperator: false } : null);
 const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/admin/queues/', { headers })).status;`;
-  const outputLines = await runWithStore('queues', prelude, [
-    jobsSample,
-    "console.log('order', (await store.get('orders/A-17')).entry?.text);",
-    rateLimitSample,
-    scheduleSample,
-    scheduleSample.replace('30 8 * * MON-FRI', '* * * * * *'),
-    `${pageSample}console.log('page', await status(), await status({ cookie: 'ann' }));`,
-    `await store.queue('mail').add('hello');\n${metricsSample}`,
-  ]);
+  const outputLines = await runWithStore(
+    'queues',
+    prelude,
+    [
+      jobsSample,
+      "console.log('order', (await store.get('orders/A-17')).entry?.text);",
+      `await store.queue('reports').add({ pages: 2 }, { id: 'r' });\n${poolSample}`,
+      "console.log((await store.get('reports/r')).entry?.text);",
+      rateLimitSample,
+      scheduleSample,
+      scheduleSample.replace('30 8 * * MON-FRI', '* * * * * *'),
+      `${pageSample}console.log('page', await status(), await status({ cookie: 'ann' }));`,
+      `await store.queue('mail').add('hello');\n${metricsSample}`,
+    ],
+    { 'render.ts': renderSample },
+  );
   for (const line of [
     'charged A-17',
     'order paid',
+    'page page ',
     'leads',
     'page 403 200',
     'polder_queue_waiting_jobs{queue="mail"} 1',

@@ -17,10 +17,14 @@ export async function readSamples(page: string): Promise<string[]> {
 }
 
 /**
- * Compiles a program assembled from doc samples, and runs it in an empty folder. Returns the printed lines. Imports may
+ * Compiles a program assembled from doc samples, and runs it beside `files`. Returns the printed lines. Imports may
  * appear anywhere in the program; they are hoisted and deduplicated.
  */
-export async function runSamples(name: string, program: string): Promise<readonly string[]> {
+export async function runSamples(
+  name: string,
+  program: string,
+  files: Record<string, string> = {},
+): Promise<readonly string[]> {
   const placeholder = PLACEHOLDER.exec(program);
   if (placeholder !== null)
     throw new Error(`A sample would use ${placeholder[0]}. Replace it with a test-local address or path.`);
@@ -30,6 +34,7 @@ export async function runSamples(name: string, program: string): Promise<readonl
   await mkdir(folder, { recursive: true });
   try {
     await writeFile(file, `${imports}${program.replace(IMPORT, '')}\nprocess.exit();\n`);
+    for (const [path, text] of Object.entries(files)) await writeFile(join(folder, path), text);
     const settings = { extends: '../../tsconfig.json', compilerOptions: { composite: false, noUnusedLocals: false } };
     await writeFile(join(folder, 'tsconfig.json'), JSON.stringify({ ...settings, include: ['*.ts'], references: [] }));
     await run(process.execPath, [compiler, '-p', folder]).catch(({ stdout }: { stdout: string }) => {
