@@ -126,6 +126,8 @@ export class VirtualProcess implements EmbeddedMember {
   maxLatencyMs = 0;
   /** How far the wall clock of this process is ahead of the server's. */
   skewMs = 0;
+  /** The clock of this process. Its timers do not fire while the process is paused. */
+  readonly clock: Clock;
   readonly #server: VirtualServer;
   readonly #clock: TimerClock;
   /** Resolves when the last pause ends. It is null while the process runs. */
@@ -138,12 +140,7 @@ export class VirtualProcess implements EmbeddedMember {
   constructor(server: VirtualServer, clock: TimerClock) {
     this.#server = server;
     this.#clock = clock;
-  }
-
-  /** The clock of this process. Its timers do not fire while the process is paused. */
-  get clock(): Clock {
-    const clock = this.#clock;
-    return {
+    this.clock = {
       monotonicMs: () => clock.monotonicMs(),
       wallMs: () => clock.wallMs() + this.skewMs,
       random: () => clock.random(),

@@ -17,6 +17,7 @@ export async function workOnSecondQueue(simulation: Simulation, model: Model, { 
     .queue(NAME)
     .work(
       ({ attempt }) => {
+        simulation.log(`${process.name} starts a job of the second queue, attempt ${attempt}`);
         // Suspects of the first queue may have to wait for this one.
         if (attempt > 1) model.extendGracePeriod(jobMs);
         return clock.sleep(jobMs);
