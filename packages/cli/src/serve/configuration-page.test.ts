@@ -45,7 +45,7 @@ function etcdEquivalent(field: string, flag = field): string {
   return isShared ? 'same name' : 'none';
 }
 
-function buildRow(field: string, { manual: note = {} }): string[] {
+function buildRow(field: string, { manual: note = {} }: (typeof SETTINGS)[string]): string[] {
   const option = findOption(field);
   const spellings = option === undefined ? [field] : [option.long, variableOf(option.flags), field];
   const help = (option?.description ?? '').replace(DEFAULT_SUFFIX, '').replace(/--[\w-]+/g, '`$&`');
@@ -73,7 +73,7 @@ test('the defaults stated in the CLI help match the actual defaults', () => {
   const actualDefaults = {
     cluster,
     logLevel,
-    quotaBytes: SETTINGS.quotaBytes.manual.default.split(';')[0],
+    quotaBytes: SETTINGS['quotaBytes']?.manual?.default?.split(';')[0],
     maxTxnOps: `${MAX_TXN_OPS}`,
     maxRequestBytes: `${MAX_REQUEST_BYTES / MIB} MiB`,
   };
