@@ -1,5 +1,6 @@
 import type { DriverStatus } from '@polder/core';
 import { beforeEach, expect, it } from 'vitest';
+import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { QuorumMonitor } from './quorum-monitor.ts';
 
 const POLL_INTERVAL_MS = 125;
@@ -37,7 +38,7 @@ function start(size: number, elapsedMs = 10_000): void {
       cutOffCount++;
       [silentVoters, cutOffReason] = [ids, message];
     },
-    clock: { nowMs: () => nowMs },
+    clock: { ...SYSTEM_CLOCK, nowMs: () => nowMs },
   });
   advance(elapsedMs);
 }
@@ -157,7 +158,7 @@ it('a sole voter does not report a missing leader just because a slow startup de
     status: () => ({ leader: 0, configuration }) as unknown as DriverStatus,
     probe: () => {},
     onCutOff: () => {},
-    clock: { nowMs: () => elapsedMs },
+    clock: { ...SYSTEM_CLOCK, nowMs: () => elapsedMs },
   });
   elapsedMs = 2_000;
   expect(soleVoterMonitor.isLeaderOverdue).toBe(false);

@@ -18,7 +18,7 @@ import { DurableKvStateMachine, encodeKvRequest, type KvRequest, type KvResult }
 import { temporaryDirectory } from '@polder/test-support/directories';
 import fc from 'fast-check';
 import { beforeEach, expect, it } from 'vitest';
-import type { ProposeOptions } from '../../host/host.ts';
+import type { ProposeOptions } from '../../host/calls.ts';
 import { LmdbStorage } from '../../storage/lmdb-storage.ts';
 import type { LeaseOperations, StoreResponse } from '../../store/store.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';

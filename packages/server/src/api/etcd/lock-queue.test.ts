@@ -1,7 +1,7 @@
 import { utf8 } from '@polder/core';
 import type { KvRequest } from '@polder/core/kv';
 import { expect, it } from 'vitest';
-import type { ProposeOptions } from '../../host/host.ts';
+import type { ProposeOptions } from '../../host/calls.ts';
 import type { LeaseOperations, StoreResponse } from '../../store/store.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { LockQueue } from './lock-queue.ts';

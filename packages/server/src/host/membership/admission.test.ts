@@ -62,7 +62,7 @@ beforeEach(() => {
     rules: () => rules,
     getClusterId: () => ownClusterId,
     logger,
-    clock: { nowMs: () => nowMs },
+    clock: { ...SYSTEM_CLOCK, nowMs: () => nowMs },
   });
 });
 
@@ -175,7 +175,7 @@ describe('the admission of a peer', () => {
       self: { id: 1 },
       timing: { electionTimeoutUs: 1_000_000 },
       logger,
-      clock: { nowMs: () => nowMs },
+      clock: { ...SYSTEM_CLOCK, nowMs: () => nowMs },
     };
     createAdmission({
       ...commonOptions,

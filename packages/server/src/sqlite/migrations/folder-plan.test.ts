@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 import { DRIZZLE_TABLE, planFolder } from './folder-plan.ts';
 
 /** In a tag such as `a10`, the letter stands for the SQL and the number for the timestamp. */
-function writeFolder(tags, lineEnding = '\n') {
+function writeFolder(tags: string, lineEnding = '\n') {
   const folder = temporaryDirectory();
   const entries = tags.split(' ').map((tag) => ({ tag, when: Number(tag.slice(1)) }));
   mkdirSync(join(folder, 'meta'));
@@ -17,7 +17,7 @@ function writeFolder(tags, lineEnding = '\n') {
   return folder;
 }
 
-async function findApplied(appliedByDrizzle, journal, lineEnding) {
+async function findApplied(appliedByDrizzle: string, journal: string, lineEnding?: string) {
   const database = new DatabaseSync(':memory:');
   database.exec(`create table ${DRIZZLE_TABLE} (hash, created_at)`);
   for (const { hash, folderMillis } of readMigrationFiles({
@@ -25,7 +25,7 @@ async function findApplied(appliedByDrizzle, journal, lineEnding) {
   }))
     database.prepare(`insert into ${DRIZZLE_TABLE} values (?, ?)`).run(hash, folderMillis);
   const plan = await planFolder(writeFolder(journal), undefined, DRIZZLE_TABLE);
-  return plan.findAppliedElsewhere(database, () => false).applied;
+  return plan.findAppliedElsewhere?.(database, () => false).applied ?? new Set();
 }
 
 it.each([

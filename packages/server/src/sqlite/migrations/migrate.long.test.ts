@@ -56,14 +56,14 @@ it('a vanished name identifies one renamed migration, and an edited migration gi
   const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
   onTestFinished(() => emitWarning.mockRestore());
   await db.migrate('create table log (a)');
-  const step = (name) => ({ name, sql: 'insert into log values (1)' });
+  const step = (name: string) => ({ name, sql: 'insert into log values (1)' });
   for (const [names, count] of [
     ['a', 1],
     ['b', 1],
     ['a', 1],
     ['bc', 2],
     ['def', 3],
-  ]) {
+  ] as const) {
     await db.migrate(names.split('').map(step));
     expect(await queryColumn(db, 'select count(*) from log'), names).toEqual([count]);
   }
@@ -184,9 +184,9 @@ it('a small migration of a large database is replicated without comparing all pa
   const { readSlice } = Replica.prototype;
   const { file } = leader;
   let comparedSlices = 0;
-  const spy = vi.spyOn(Replica.prototype, 'readSlice').mockImplementation(function (firstPage) {
+  const spy = vi.spyOn(Replica.prototype, 'readSlice').mockImplementation(function (this: Replica, firstPage) {
     // The scrub reads slices all the time.
-    if (!new Error().stack.includes('scrub') && this.path === file) comparedSlices++;
+    if (!new Error().stack?.includes('scrub') && this.path === file) comparedSlices++;
     return readSlice.call(this, firstPage);
   });
   onTestFinished(() => spy.mockRestore());

@@ -273,7 +273,7 @@ describe('transactions', () => {
 
   it('`orm.transaction` passes on the very result or error, and commits only with a result', async () => {
     const [a, b] = await startWithTables();
-    const addAnd = (name, finish) =>
+    const addAnd = (name: string, finish: (tx: { rollback(): never }) => unknown) =>
       a.transaction(async (tx) => {
         await tx.insert(users).values({ name });
         return finish(tx);

@@ -212,7 +212,7 @@ describe('transactions', () => {
 
   it('`orm.transaction` passes on the very result or error, and commits only with a result', async () => {
     const [a, b] = await startWithTables();
-    const addAnd = (name, finish) =>
+    const addAnd = (name: string, finish: () => unknown) =>
       a
         .transaction()
         .setIsolationLevel('serializable')
@@ -231,7 +231,7 @@ describe('transactions', () => {
       .withSchema('main')
       .transaction()
       .execute((tx) => addUser(tx, 'ann'));
-    const readAll = (tx) => tx.selectFrom('users').selectAll().execute();
+    const readAll = (tx: Orm) => tx.selectFrom('users').selectAll().execute();
     expect(await a.withSchema('main').withoutPlugins().transaction().execute(readAll)).toMatchObject([
       { full_name: 'ann' },
     ]);

@@ -3,13 +3,15 @@ import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { PendingTransactions, settleSkippedCall } from './calls.ts';
 
 /** Starts a call, and proposes one run for each value. */
-function proposeRuns(...values) {
+function proposeRuns(...values: string[]) {
   const calls = new PendingTransactions(SYSTEM_CLOCK, 1, () => undefined);
   calls.incarnation = 2;
   const result = calls.call(() => undefined, {});
-  const [call] = calls.values();
-  const outcomes = values.flatMap((value) => calls.recordRuns([{ call, result: { threw: false, value } }]));
-  return { calls, call, result, outcomes };
+  const [call = expect.unreachable()] = calls.values();
+  const [first = expect.unreachable(), second = first] = values.flatMap((value) =>
+    calls.recordRuns([{ call, result: { threw: false, value } }]),
+  );
+  return { calls, call, result, outcomes: [first, second] as const };
 }
 
 it('a call gets the result of the run that was applied, even if it has run again since', async () => {

@@ -1,10 +1,10 @@
-import { fork } from 'node:child_process';
+import { type ChildProcess, fork, type Serializable } from 'node:child_process';
 import { once } from 'node:events';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, it, onTestFinished } from 'vitest';
 
-async function ask(child, command) {
+async function ask(child: ChildProcess, command: Serializable) {
   child.send(command);
   return (await once(child, 'message'))[0];
 }

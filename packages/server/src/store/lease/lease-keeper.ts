@@ -17,10 +17,12 @@ const RESPONSE_TIMEOUT_MS = 1_000;
 /** Default timeout, which is how long etcd waits for a leader. */
 const TIMEOUT_MS = 7_000;
 
-export type LeaseHost = Pick<
-  Host<KvResult, KvRequest, KvResult, never>,
-  'options' | 'status' | 'requests' | 'nowUs' | 'links' | 'onClose' | 'isQuorumUnreachable'
->;
+type StoreHost = Host<KvResult, KvRequest, KvResult, never>;
+
+export interface LeaseHost extends Pick<StoreHost, 'options' | 'status' | 'nowUs' | 'onClose' | 'isQuorumUnreachable'> {
+  readonly requests: Pick<StoreHost['requests'], 'read'>;
+  readonly links: Pick<StoreHost['links'], 'openChannel'>;
+}
 
 export class LeaseKeeper {
   readonly #host: LeaseHost;
