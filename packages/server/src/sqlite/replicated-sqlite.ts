@@ -27,7 +27,7 @@ import { Maintenance } from './maintenance.ts';
 import { type HostedSqlite, SqliteMember } from './member.ts';
 import { planFolder } from './migrations/folder-plan.ts';
 import { migrate, VACUUM } from './migrations/migrate.ts';
-import { type MigrateOptions, type Migration, planMigrations } from './migrations/migration.ts';
+import { type MigrateOptions, type Migration, type MigrationPlan, planMigrations } from './migrations/migration.ts';
 import { Rewriter, type RewriterOptions } from './migrations/rewrite.ts';
 import { STATE_MACHINE_NAME } from './restore.ts';
 import { executeStatement } from './sql/execute.ts';
@@ -71,6 +71,7 @@ export interface SqliteReadOptions extends CallOptions {
 
 /** The keys of the methods for the ORM adapters. */
 export const RUN_TRANSACTION = Symbol('runTransaction');
+export const MIGRATE_LIST = Symbol('migrateList');
 export const MIGRATE_FOLDER = Symbol('migrateFolder');
 
 const QUERY_TIMEOUT_MS = 60_000;
@@ -232,9 +233,22 @@ export class ReplicatedSqlite extends HostedMember {
    * `Timeout` (by default after ten minutes).
    */
   async migrate(migrations: string | Migration | readonly Migration[], options: MigrateOptions = {}): Promise<void> {
+    await this[MIGRATE_LIST](migrations, options);
+  }
+
+  /** Like `migrate`, but can also skip what another tool has applied. */
+  async [MIGRATE_LIST](
+    migrations: string | Migration | readonly Migration[],
+    options: MigrateOptions,
+    otherTool: Pick<MigrationPlan, 'findAppliedElsewhere'> = {},
+  ): Promise<void> {
     checkArgument(typeof migrations === 'string' ? WELL_FORMED_STRING : MIGRATIONS, migrations, 'migrations');
     checkArgument(MIGRATE_OPTIONS, options, 'options');
-    const plan = { migrations: planMigrations(migrations, options.baseline), isList: Array.isArray(migrations) };
+    const plan = {
+      migrations: planMigrations(migrations, options.baseline),
+      isList: Array.isArray(migrations),
+      ...otherTool,
+    };
     await this.#rewrite(options, (rewriter) => migrate(rewriter, plan));
   }
 

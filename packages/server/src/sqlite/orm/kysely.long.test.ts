@@ -294,6 +294,17 @@ describe('migrate', () => {
     expect(await readNames(orms[2])).toEqual(['a', 'b', 'c']);
   });
 
+  it('refuses a migration that was renumbered or retitled, but accepts a pruned list', async () => {
+    const [orm] = await startMembers((db) => kysely<Tables>(db, CONFIG));
+    await migrate(orm, { provider: createProvider('3_cents') });
+    const refusal = { code: 'MigrationRefused' };
+    for (const name of ['4_cents', '3_to_cents'])
+      await expect(migrate(orm, { provider: createProvider(name) })).rejects.toMatchObject(refusal);
+    await expect(orm.$client.migrate([{ name: '4_cents', run: async () => {} }])).rejects.toMatchObject(refusal);
+    await migrate(orm, { provider: createProvider('4_tags') });
+    expect(await readNames(orm)).toEqual(['3_cents', '4_tags']);
+  });
+
   it('skips migrations that Kysely’s own migrator applied, and vice versa on a backup', async () => {
     const [originalFile, backupFile] = [
       join(temporaryDirectory(), 'before.db'),

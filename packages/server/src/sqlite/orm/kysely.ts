@@ -12,13 +12,13 @@ import {
 } from '../../base/arguments.ts';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
-import { RUN_TRANSACTION } from '../replicated-sqlite.ts';
+import { MIGRATE_LIST, RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { quoteName } from '../sql/database.ts';
+import { hasTable } from '../sql/internal-tables.ts';
 import { requireColumnSupport, requireOrm } from '../sql/requirements.ts';
 import { clusterExecutor, DATABASE_VALIDATOR, type Executor } from './executor.ts';
 import { CallbackDialect, ClusterDialect, NestedDialect } from './kysely-dialect.ts';
 import { redirectTransactions } from './kysely-transactions.ts';
-import { readMigrationTable } from './migration-table.ts';
 import { toTransactionFunction } from './transaction.ts';
 
 requireOrm({ name: 'kysely', feature: 'The Kysely adapter', versions: ['0.28', '0.29'] });
@@ -103,21 +103,23 @@ export async function migrate<Tables>(
   checkArgument(objectWith('a MigrationProvider', 'getMigrations'), provider, 'options.provider', usage);
   checkArgument(WELL_FORMED_STRING, migrationTableName, 'options.migrationTableName');
   const migrations = Object.entries(await provider.getMigrations()).sort(([a], [b]) => (a < b ? -1 : 1));
-  const applied = new Set(await readMigrationTable(orm.$client, migrationTableName, options));
-  const pending = migrations
-    // Keep the baseline even if it was applied, because `db.migrate` must find it in the list.
-    .filter(([name]) => !applied.has(name) || name === options.baseline)
-    .map(
-      ([name, migration]): Migration => ({
-        name,
-        async run(executeInMigration) {
-          const execute: Executor = (text, values) => executeInMigration(text, values, { readBigInts: true });
-          await migration.up(orm[CONNECT](execute));
-          await recordMigration(execute, quoteName(migrationTableName), name);
-        },
-      }),
-    );
-  await orm.$client.migrate(pending, options);
+  const table = quoteName(migrationTableName);
+  const list = migrations.map(
+    ([name, migration]): Migration => ({
+      name,
+      async run(executeInMigration) {
+        const execute: Executor = (text, values) => executeInMigration(text, values, { readBigInts: true });
+        await migration.up(orm[CONNECT](execute));
+        await recordMigration(execute, table, name);
+      },
+    }),
+  );
+  await orm.$client[MIGRATE_LIST](list, options, {
+    findAppliedElsewhere(database) {
+      const rows = hasTable(database, migrationTableName) ? database.prepare(`select name from ${table}`).all() : [];
+      return { applied: new Set(rows.map(({ name }) => String(name))), isSquashed: false };
+    },
+  });
 }
 
 /**
