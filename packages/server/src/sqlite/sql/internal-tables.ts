@@ -24,7 +24,10 @@ export function isReservedName(name: string): boolean {
 }
 
 export function hasTable(database: DatabaseSync, name: string): boolean {
-  return database.prepare("select 1 from sqlite_schema where type = 'table' and name = ?").get(name) !== undefined;
+  return (
+    database.prepare("select 1 from sqlite_schema where type = 'table' and name = ? collate nocase").get(name) !==
+    undefined
+  );
 }
 
 export function createInternalTables(database: DatabaseSync): void {
