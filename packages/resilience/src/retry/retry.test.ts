@@ -546,3 +546,11 @@ describe('P18: Retry-After', () => {
     expect(call).toMatchObject({ state: 'failed', error: { code: 'ECONNREFUSED' } });
   });
 });
+
+test('an error caused by the budget names the option that lifts it', async () => {
+  const clock = new VirtualPlatform(1);
+  const policy = retry({ maxRetries: 50, baseDelay: 1, growth: 'constant', runtime: clock.runtime });
+  const outcome = policy.tryRun(() => Promise.reject(new Error('starting')));
+  await clock.advance(1_000);
+  expect(await outcome).toMatchObject({ error: { message: expect.stringContaining('budget: null') } });
+});

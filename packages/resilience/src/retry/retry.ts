@@ -301,7 +301,9 @@ function mayBeHttpOutcome(outcomeClass: OutcomeClass, outcome: Outcome<unknown>)
 }
 
 function createBudgetError(cause: unknown): ResilienceError {
-  const message = 'The call failed (see cause) and the retry budget is exhausted. Let the target recover.';
+  const message =
+    'The call failed (see cause) and the retry budget is exhausted. Let the target recover. ' +
+    'If every call should get all of its maxRetries, as when waiting for a server to start, set budget: null.';
   return new ResilienceError('BUDGET_EXHAUSTED', message, undefined, { cause });
 }
 
