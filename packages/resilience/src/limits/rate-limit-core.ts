@@ -1,10 +1,15 @@
 import { areNonNegative, checkUsage } from '../base/options.ts';
 
+/** A timer may fire this late. Tokens that accrue meanwhile are kept for waiting calls, even in a full bucket. */
+const TIMER_SLACK_MS = 20;
+
 /** A token bucket (Turner, 1986): `permits` per `perMs` in the long run, with bursts of up to `burst` calls. */
 export class RateLimitCore {
   readonly permits: number;
   readonly perMs: number;
   readonly burst: number;
+  /** @internal The number of calls that wait for a timer without having reserved a token. */
+  backlog = 0;
   /** The token balance. It is negative when waiting calls have reserved future tokens. */
   #tokens: number;
   #lastRefillMs: number | null = null;
@@ -29,11 +34,11 @@ export class RateLimitCore {
     return waitMs;
   }
 
-  /** Returns the time until a token is available. */
-  waitMs(now: number): number {
+  /** Returns the time until a token is available for a call with `ahead` calls in front of it. */
+  waitMs(now: number, ahead = 0): number {
     this.#refill(now);
     // Allows for rounding, which may leave the bucket just short of a token.
-    const missing = 1 - this.#tokens;
+    const missing = ahead + 1 - this.#tokens;
     return missing < 1e-9 ? 0 : (missing * this.perMs) / this.permits;
   }
 
@@ -52,7 +57,9 @@ export class RateLimitCore {
 
   #refill(now: number): void {
     if (this.#lastRefillMs !== null && now > this.#lastRefillMs) {
-      this.#tokens = Math.min(this.burst, this.#tokens + ((now - this.#lastRefillMs) * this.permits) / this.perMs);
+      const slack = Math.min(this.backlog, (TIMER_SLACK_MS * this.permits) / this.perMs);
+      const capacity = Math.max(this.#tokens, this.burst + slack);
+      this.#tokens = Math.min(capacity, this.#tokens + ((now - this.#lastRefillMs) * this.permits) / this.perMs);
     }
     this.#lastRefillMs = now;
   }
@@ -84,14 +91,15 @@ export class WindowLimitCore extends RateLimitCore {
     return waitMs;
   }
 
-  override waitMs(now: number): number {
+  override waitMs(now: number, ahead = 0): number {
     this.#expire(now);
     // The next call may start once the Nth most recent call has left the window, where N is `permits`.
-    const index = this.#startTimes.length - this.permits;
-    if (index < this.#firstLiveIndex) return 0;
+    const index = this.#startTimes.length - this.permits + (ahead % this.permits);
+    const fullWindowsMs = Math.floor(ahead / this.permits) * this.perMs;
+    if (index < this.#firstLiveIndex) return fullWindowsMs;
     const waitMs = (this.#startTimes[index] ?? now) + this.perMs - now;
     // Allows for rounding, so that a caller who retries after exactly the reported wait is admitted.
-    return waitMs < 0.001 ? 0 : waitMs;
+    return fullWindowsMs + (waitMs < 0.001 ? 0 : waitMs);
   }
 
   override refund(startMs = this.#startTimes.at(-1)): void {

@@ -1,16 +1,6 @@
 import { checkRange, type Duration, toDurationMs, toPositiveDurationMs, withDefaults } from '../base/options.ts';
-import type { Call } from '../pipeline/call.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import {
-  ADMITTED,
-  type EnterResult,
-  type LeaveResult,
-  PROPAGATE,
-  QUEUED,
-  SlowPathStage,
-  type Waiter,
-} from '../pipeline/stage.ts';
-import type { Runtime, TimerHandle } from '../runtime/runtime.ts';
+import { PermitQueue } from './permit-queue.ts';
 import { RateLimitCore, WindowLimitCore } from './rate-limit-core.ts';
 
 export interface RateLimitOptions extends PolicyOptions {
@@ -32,19 +22,18 @@ export const RATE_LIMIT_DEFAULTS = { permits: undefined, per: '1s', burst: undef
 
 export class RateLimit extends Policy {
   readonly core: RateLimitCore;
-  readonly #maxWaitMs: number;
+  readonly #queue: PermitQueue;
 
   constructor(options: RateLimitOptions) {
     const { permits, per, burst, waitFor, ...policyOptions } = withDefaults('rateLimit', options, RATE_LIMIT_DEFAULTS);
     super('rate-limit', policyOptions);
     this.core = createCore(permits, per, burst);
-    this.#maxWaitMs = toDurationMs(waitFor, 'waitFor');
+    this.#queue = new PermitQueue(this.core, toDurationMs(waitFor, 'waitFor'), this.name, this.runtime);
   }
 
   /** @internal */
   override createPart(): PipelinePart {
-    const stage = new RateLimitStage(this.core, this.#maxWaitMs, this.name, this.runtime);
-    return { type: 'stage', stage, cancels: false, gate: true };
+    return { type: 'stage', stage: this.#queue, cancels: false, gate: true };
   }
 
   override inspect(): Readonly<Record<string, unknown>> {
@@ -53,7 +42,7 @@ export class RateLimit extends Policy {
   }
 }
 
-/** Limits the number of calls per time interval. */
+/** Limits the number of calls that start per time interval. A call holds its permit while an inner policy queues it. */
 export function rateLimit(options: RateLimitOptions): RateLimit {
   return new RateLimit(options);
 }
@@ -65,56 +54,4 @@ function createCore(permits: number, per: Duration, burst: number | undefined): 
   // A sliding window needs a whole number of permits: 0.5 per second becomes 1 per 2 seconds, and 2.5 is rounded down
   // to 2.
   return permits < 1 ? new WindowLimitCore(1, perMs / permits) : new WindowLimitCore(Math.floor(permits), perMs);
-}
-
-class RateLimitStage extends SlowPathStage {
-  readonly #core: RateLimitCore;
-  readonly #maxWaitMs: number;
-  readonly #name: string;
-  readonly #runtime: Runtime;
-
-  constructor(core: RateLimitCore, maxWaitMs: number, name: string, runtime: Runtime) {
-    super();
-    this.#core = core;
-    this.#maxWaitMs = maxWaitMs;
-    this.#name = name;
-    this.#runtime = runtime;
-  }
-
-  override enter(call: Call): EnterResult {
-    const now = this.#runtime.now();
-    const waitMs = this.#core.decide(now, call.immediate ? 0 : this.#maxWaitMs);
-    if (waitMs === 0) return ADMITTED;
-    if (waitMs > 0) {
-      call.waiter = new PermitWaiter(this.#core, call, now, waitMs);
-      return QUEUED;
-    }
-    const retryAfterMs = this.#core.waitMs(now);
-    return call.reject(
-      'RATE_LIMITED',
-      `"${this.#name}" has reached its rate limit. See error.retryAfterMs for when to retry.`,
-      retryAfterMs,
-    );
-  }
-
-  override leave(): LeaveResult {
-    return PROPAGATE;
-  }
-}
-
-class PermitWaiter implements Waiter {
-  readonly #core: RateLimitCore;
-  readonly #timer: TimerHandle;
-  readonly #admitAtMs: number;
-
-  constructor(core: RateLimitCore, call: Call, now: number, waitMs: number) {
-    this.#core = core;
-    this.#admitAtMs = now + waitMs;
-    this.#timer = call.runtime.platform.schedule(waitMs, () => call.admit());
-  }
-
-  cancel(): void {
-    this.#timer.cancel();
-    this.#core.refund(this.#admitAtMs);
-  }
 }

@@ -90,6 +90,8 @@ export class Call {
 
   /** If true, the call is rejected instead of waiting in a queue. */
   immediate = false;
+  /** The permits of rate limits, outermost first, which are spent when the work starts. */
+  heldPermits: { spend(): void }[] | null = null;
 
   // This field and the next three are set by a stage to tell the frame what to wait for.
   delayMs = 0;
@@ -240,6 +242,8 @@ export class Call {
       this.failAsCancelled();
       return false;
     }
+    if (this.heldPermits !== null) for (const permit of this.heldPermits) permit.spend();
+    this.heldPermits = null;
     this.context = new Context(this.runtime, this.attempt, this.deadline, this.isRetry);
     this.hasStarted = true;
     this.isRunning = true;
