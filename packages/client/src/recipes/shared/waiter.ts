@@ -5,13 +5,13 @@
  */
 
 import { get, key, put } from '../../store/operations.ts';
-import type { Entry, Lease, LockHandle, RangeResult } from '../../store/types.ts';
+import type { Change, Entry, Lease, LockHandle, RangeResult } from '../../store/types.ts';
 import { ClientError, misuseError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { abortError, type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
 import { HeldKey } from './held-key.ts';
 import { closeLease, grantLease, revokeInBackground } from './leases.ts';
-import { listAndWatch, type RangeState, singleKeySpan, waitForDeletion } from './list-and-watch.ts';
+import { listAndWatch, type RangeState, singleKeySpan, waitForChange, waitForDeletion } from './list-and-watch.ts';
 
 export interface AcquireOptions {
   readonly ttlMs: number;
@@ -92,12 +92,22 @@ class Waiter {
       const predecessors = this.#findPredecessors(ownEntry, result);
       if (predecessors.length < holders) return { entry: ownEntry, revision: result.revision };
       if (isTryOnly) throw acquireTimeoutError(this.#name);
-      // Each waiter watches only its predecessor, which avoids a thundering herd. If there are several holders, any
-      // holder may leave, so the waiter watches all keys.
-      const watchTarget = holders === 1 ? (predecessors.at(-1) as Entry).key : span;
-      await waitForDeletion(this.#context, watchTarget, result.revision, signal);
+      await this.#waitForRoom(predecessors, holders, result.revision, signal);
       result = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
     }
+  }
+
+  /**
+   * Avoids a thundering herd of reads. With one holder, a waiter watches only its predecessor. With several, any of
+   * them may leave, so it counts the departures.
+   */
+  #waitForRoom(predecessors: readonly Entry[], holders: number, revision: number, signal: AbortSignal): Promise<void> {
+    if (holders === 1) return waitForDeletion(this.#context, (predecessors.at(-1) as Entry).key, revision, signal);
+    const remaining = new Set(predecessors.map((entry) => entry.key));
+    const endsWait = (change: Change): boolean =>
+      change.type === 'delete' &&
+      (change.key === this.#key || (remaining.delete(change.key) && remaining.size < holders));
+    return waitForChange(this.#context, { prefix: `${this.#name}/` }, revision, signal, endsWait);
   }
 
   /** Creates this waiter's key. It is idempotent: only the lease's owner writes the key, and only if it is absent. */
