@@ -2,13 +2,14 @@ import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { injectClock, VectorClock } from '@polder/core/clocks';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { CausalService, logEvent } from './causal-service.ts';
 
-async function serve(listener: RequestListener): Promise<string> {
-  const directory = temporaryDirectory();
-  const service = new CausalService({ process: 'shop', file: join(directory, 'shop.log') });
+const createService = () => new CausalService({ process: 'shop', file: join(temporaryDirectory(), 'shop.log') });
+
+async function serve(listener: RequestListener, service = createService()): Promise<string> {
   const server = createServer(service.handle(listener)).listen(0, '127.0.0.1');
   onTestFinished(() => {
     server.close().closeAllConnections();
@@ -32,4 +33,18 @@ test('sends headers that a handler passes as name-value pairs', async () => {
   ];
   const url = await serve((_, response) => void response.writeHead(200, pairs).end());
   expect((await fetch(url)).headers.get('x-tag')).toBe('a, b');
+});
+
+test('counts the clocks that do not fit into a header, and warns once', async () => {
+  using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  const service = createService();
+  const url = await serve((_, response) => void response.end(), service);
+  for (const release of ['a', 'b', 'c']) {
+    const headers = {};
+    const names = Array.from({ length: 200 }, (_, index) => [`orders-7d9f8b6c5-${release}${1_000 + index}#1`, 1]);
+    injectClock(VectorClock.fromJson(Object.fromEntries(names)), headers);
+    await fetch(url, { headers });
+  }
+  expect(service.counters.oversizedClocks).toBe(2);
+  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('Restart'), { code: 'ClockTooLarge' });
 });

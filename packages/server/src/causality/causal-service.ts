@@ -40,7 +40,13 @@ export interface CausalCounters {
   readonly malformedClocks: number;
   /** Number of received clocks that refer to an earlier incarnation of this process. Such clocks are ignored. */
   readonly forgottenPasts: number;
+  /** Number of messages sent without a clock, because it exceeded the header's limit. */
+  readonly oversizedClocks: number;
 }
+
+const OVERSIZED_WARNING =
+  'The vector clock no longer fits into a header, and is left out. From now on, the log may show a cause and its effect ' +
+  'as concurrent. Restart all services together with new logs, and use shorter process names.';
 
 const currentService = new AsyncLocalStorage<CausalService>();
 
@@ -63,6 +69,7 @@ export class CausalService {
   readonly #propagation: Propagation;
   #failure: unknown = null;
   #malformedClocks = 0;
+  #oversizedClocks = 0;
   #staleIncarnationClocks = 0;
 
   /** Throws `InvalidProcessName`, `EventLogExists`, or a system error if the file cannot be opened. */
@@ -79,7 +86,11 @@ export class CausalService {
   }
 
   get counters(): CausalCounters {
-    return { malformedClocks: this.#malformedClocks, forgottenPasts: this.#staleIncarnationClocks };
+    return {
+      malformedClocks: this.#malformedClocks,
+      forgottenPasts: this.#staleIncarnationClocks,
+      oversizedClocks: this.#oversizedClocks,
+    };
   }
 
   /** The error that stopped logging, or null. After such an error, nothing is logged and no clocks are sent. */
@@ -182,6 +193,7 @@ export class CausalService {
       injectClock(clock, headers, this.#propagation);
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
+      if (this.#oversizedClocks++ === 0) process.emitWarning(OVERSIZED_WARNING, { code: 'ClockTooLarge' });
       return [];
     }
     return Object.entries(headers);

@@ -145,7 +145,7 @@ test('a malformed vector clock, or one from before a restart, is counted and oth
   for (const clock of ['nonsense', 'stock:99|orders:3', 'a:1|'.repeat(2500)]) {
     expect((await fetch(url, { headers: { 'polder-clock': clock } })).status).toBe(200);
   }
-  expect(stock.counters).toEqual({ malformedClocks: 2, forgottenPasts: 1 });
+  expect(stock.counters).toEqual({ malformedClocks: 2, forgottenPasts: 1, oversizedClocks: 0 });
   expect(readLog('stock').size).toBe(6);
 });
 
