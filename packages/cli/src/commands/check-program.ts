@@ -6,6 +6,7 @@ import { integerParser } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { CHECK_MODELS, type CheckFileOptions, checkFile, formatVerdictJson } from './check.ts';
 import { addInitialValue } from './check-first-value.ts';
+import { EVENT_ORDERS } from './check-order.ts';
 
 export function addCheck(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
   const command = program
@@ -20,6 +21,12 @@ export function addCheck(program: Command, terminal: Terminal, setExit: (code: E
     )
     .addOption(
       new Option('--format <format>', 'format of the file (default: derived from its content)').choices(FORMATS),
+    )
+    .addOption(
+      new Option(
+        '--order <order>',
+        'what gives the order of the events (default: both must lead to one verdict)',
+      ).choices(EVENT_ORDERS),
     )
     .option(
       '--first-value <value>',

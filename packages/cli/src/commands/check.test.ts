@@ -267,3 +267,29 @@ test('check counts all anomalies, even if it describes only the first few', asyn
   const reads = Array.from({ length: 20 }, (_, value) => [['r', 'x', value]]);
   expect((await check(overlappingOperations('', 'txn', reads).join('\n'))).out).toMatch(/20 anomalies.*and 15 more/s);
 });
+
+test.each([
+  { read: 'a stale read', seen: null, readAt: 30, codes: [2, 1, 0] },
+  { read: 'a correct read', seen: 1, readAt: 30, codes: [2, 0, 1] },
+  { read: 'a read that begins as the write ends', seen: null, readAt: 20, codes: [0, 0, 0] },
+  { read: 'an invented value', seen: 7, readAt: 30, codes: [1, 1, 1] },
+])(
+  'concatenated logs with $read get a verdict only if the order is given or irrelevant',
+  async ({ seen, readAt, codes }) => {
+    const history = [
+      { process: 0, type: 'invoke', f: 'read', time: readAt },
+      { process: 0, type: 'ok', f: 'read', value: seen, time: 40 },
+      { process: 1, type: 'invoke', f: 'write', value: 1, time: 10 },
+      { process: 1, type: 'ok', f: 'write', value: 1, time: 20 },
+    ]
+      .map((event) => JSON.stringify(event))
+      .join('\n');
+    const runs = [
+      await check(history),
+      await check(history, '--order', 'time'),
+      await check(history, '--order', 'lines'),
+    ];
+    expect(runs.map(({ code }) => code)).toEqual(codes);
+    expect(runs[0]?.out.includes('backwards in line 3')).toBe(codes[0] === 2);
+  },
+);

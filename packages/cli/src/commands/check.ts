@@ -22,6 +22,7 @@ import { readTextFile } from '../files/text-file.ts';
 import { polderCommand } from '../shell-command.ts';
 import { describeAssumption, type InitialValueFlags, resolveInitialValues } from './check-first-value.ts';
 import { checkOperations } from './check-models.ts';
+import { type EVENT_ORDERS, findTimeReversal, sortByTime } from './check-order.ts';
 import {
   checkTransactionHistory,
   formatTransactionVerdict,
@@ -37,6 +38,8 @@ export const CHECK_MODELS: readonly string[] = [...MODELS.map((model) => model.n
 export interface CheckFileOptions {
   readonly model?: string;
   readonly format?: string;
+  /** What gives the order of the events. By default, both orders must lead to the same verdict. */
+  readonly order?: (typeof EVENT_ORDERS)[number];
   readonly maxStates?: number;
   /** The initial values of the objects. */
   readonly firstValue?: InitialValueFlags;
@@ -64,13 +67,15 @@ const EXIT_CODES = { valid: ExitCode.ok, invalid: ExitCode.failure, unknown: Exi
  * Checks a history file. The exit code is 0 for a valid history, 1 for a violation, and 2 if the check is undecided or
  * the file is unreadable.
  */
-export function checkFile(path: string, { format, model, ...limits }: CheckFileOptions = {}): CheckOutput {
+export function checkFile(path: string, { format, model, order, ...limits }: CheckFileOptions = {}): CheckOutput {
   let content = '';
   try {
     content = readTextFile(path, SPLIT_ADVICE);
     const history = readHistory(content, format);
     const undecidedReason = history.events.length === 0 ? 'the file has no operations' : history.doubt;
-    const { verdict, text } = checkHistory({ ...history, doubt: undecidedReason }, model, limits);
+    const { verdict, text } = checkInOrder({ ...history, doubt: undecidedReason }, order, (each) =>
+      checkHistory(each, model, limits),
+    );
     const { leftOut } = history;
     const exitCode = EXIT_CODES[verdict.result];
     return { exitCode, verdict: { ...verdict, leftOut }, text: [text, ...formatIgnoredLines(leftOut)].join('\n') };
@@ -101,11 +106,38 @@ function suggestOtherFormats(content: string, error: unknown): string {
   return `\nIs it a recorded history? By its content it was read as ${FORMAT_NAMES[detectedFormat]}. For another format, add --format ${others}.`;
 }
 
+type CheckedHistory = Pick<CheckOutput, 'text'> & { verdict: Verdict | KvVerdict | TransactionVerdict };
+
+function checkInOrder(
+  history: RecordedHistory,
+  order: CheckFileOptions['order'],
+  check: (history: RecordedHistory) => CheckedHistory,
+): CheckedHistory {
+  const reversal = order === 'lines' ? null : findTimeReversal(history);
+  if (reversal === null) return check(history);
+  if (order === 'time') return check(sortByTime(history));
+  const byLines = check(history);
+  const problem = `the times run backwards in ${reversal}`;
+  let byTime: CheckedHistory;
+  try {
+    byTime = check(sortByTime(history));
+  } catch (error) {
+    if (!(error instanceof PolderError) || error.code !== 'MalformedHistory') throw error;
+    return {
+      ...byLines,
+      text: `${byLines.text}\n${problem}; they were ignored, because they contradict a client's own order`,
+    };
+  }
+  if (byTime.verdict.result === byLines.verdict.result) return byLines;
+  const advice = 'add --order time if all clients had one clock, or --order lines if the lines are chronological';
+  return check({ ...history, doubt: `${problem}, and the verdict depends on it: ${advice}` });
+}
+
 function checkHistory(
   { events, where, doubt: undecidedReason }: RecordedHistory,
   model: string | undefined,
   { firstValue, firstRevision, ...limits }: Omit<CheckFileOptions, 'model' | 'format'>,
-): Pick<CheckOutput, 'text'> & { verdict: Verdict | KvVerdict | TransactionVerdict } {
+): CheckedHistory {
   const options = { ...limits, where };
   if (model === KV || (model === undefined && isKvHistory(events))) {
     if (firstValue !== undefined)
