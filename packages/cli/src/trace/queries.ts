@@ -85,7 +85,7 @@ function formatEvents(log: EventLog, events: readonly EventId[]): string[] {
       eventName(event),
       event.kind ?? '',
       event.line === 0 ? '' : `line ${event.line}`,
-      printableText(event.text),
+      printableText(event.data === undefined ? event.text : `${event.text} ${JSON.stringify(event.data)}`),
     ];
   });
   return formatTable(['EVENT', 'KIND', 'WHERE', 'TEXT'], rows).split('\n');

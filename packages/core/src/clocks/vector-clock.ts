@@ -162,6 +162,11 @@ export class VectorClock {
     return compareCounts(this.slotCounts, other.slotCounts);
   }
 
+  /** Whether the event with this clock could have influenced the other. It is false for equal clocks. */
+  happensBefore(other: VectorClock): boolean {
+    return this.compare(other) === 'before';
+  }
+
   /** Returns an object without a prototype, so that every id is an ordinary property. */
   toJSON(): Record<string, number> {
     const object = Object.create(null) as Record<string, number>;

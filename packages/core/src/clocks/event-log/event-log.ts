@@ -4,8 +4,10 @@
  * log. In this file, the *slot* of a process is its position in `EventLog.processes`.
  */
 import {
+  BOOLEAN,
   checkArgument,
   describeArgument,
+  fields,
   INTEGER,
   ITERABLE,
   invalidArgument,
@@ -14,17 +16,20 @@ import {
 } from '../../base/argument-checks.ts';
 import { assert, defined } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
-import type { Causality } from '../vector-clock.ts';
+import type { Causality, VectorClock } from '../vector-clock.ts';
 import { type ClockProblem, checkClocks } from './check-clocks.ts';
 import {
   type EventId,
+  type EventInput,
   type EventReference,
   LOGGED_EVENT_VALIDATOR,
   type LoggedEvent,
+  reviveEvent,
   type StoredEvent,
 } from './event.ts';
 import { type EventRange, EventRanges } from './event-ranges.ts';
 import { EventTable } from './event-table.ts';
+import { PartialView } from './partial-view.ts';
 
 export type EventLogResult =
   | { readonly type: 'valid'; readonly log: EventLog }
@@ -33,51 +38,77 @@ export type EventLogResult =
 const BUILD_USAGE = "EventLog.from([alice.local('starts'), alice.send('greets')])";
 const QUERY_USAGE = "log.past(event), with an event of an EventRecorder or the result of log.find('alice', 1)";
 
-/** Creates a log from events in any order. Throws `EventLogLimit` if there are too many. */
-export function buildEventLog(events: Iterable<LoggedEvent>): EventLogResult {
-  const table = new EventTable();
-  checkArgument(ITERABLE, events, 'events', BUILD_USAGE);
-  for (const loggedEvent of events) {
-    checkArgument(LOGGED_EVENT_VALIDATOR, loggedEvent, 'each item of events', BUILD_USAGE);
-    const { process, clock, kind, key, text } = loggedEvent;
-    const counts = clock.entries().map(([id, count]) => [table.slotOf(id), count] as const);
-    const event = table.append(table.slotOf(process), kind ?? null, key ?? null, text, 0);
-    for (const [slot, count] of counts) table.setCount(event, slot, count);
-  }
-  return logFromTable(table);
+export interface EventLogOptions {
+  /**
+   * Accepts missing and repeated events, as in one process's view. Queries and sequence numbers then count only the
+   * given events. Default: false.
+   */
+  readonly partial?: boolean;
 }
 
-export function logFromTable(table: EventTable): EventLogResult {
+const OPTIONS_VALIDATOR = fields<EventLogOptions>({ partial: BOOLEAN });
+
+/** Creates a log from events in any order. Throws `EventLogLimit` if there are too many. */
+export function buildEventLog(events: Iterable<EventInput>, options?: EventLogOptions): EventLogResult {
+  checkArgument(ITERABLE, events, 'events', BUILD_USAGE);
+  // `map` passes an index.
+  if (typeof options === 'object') checkArgument(OPTIONS_VALIDATOR, options, 'options', BUILD_USAGE);
+  const view = options?.partial === true ? new PartialView([...readEvents(events)]) : null;
+  const table = new EventTable();
+  for (const { process, clock, kind, key, text, data } of view?.events ?? readEvents(events)) {
+    const counts = (view?.renumber(clock) ?? clock).entries().map(([id, count]) => [table.slotOf(id), count] as const);
+    const event = table.append(table.slotOf(process), kind ?? null, key ?? null, text, 0);
+    for (const [slot, count] of counts) table.setCount(event, slot, count);
+    if (data !== undefined) table.data.set(event, data);
+  }
+  return logFromTable(table, view);
+}
+
+function* readEvents(inputs: Iterable<EventInput>): Generator<LoggedEvent> {
+  for (const input of inputs) {
+    const event = reviveEvent(input);
+    checkArgument(LOGGED_EVENT_VALIDATOR, event, 'each item of events', BUILD_USAGE);
+    yield event;
+  }
+}
+
+export function logFromTable(table: EventTable, view: PartialView | null = null): EventLogResult {
   const validation = checkClocks(table);
   return validation.type === 'malformed'
     ? validation
-    : { type: 'valid', log: new EventLog(table, validation.eventsByProcess) };
+    : { type: 'valid', log: new EventLog(table, validation.eventsByProcess, view) };
 }
 
 export const LOG_VALIDATOR = objectWith('an EventLog, such as the result of EventLog.from(events)', 'past', 'idOf');
 
 export class EventLog {
   readonly #table: EventTable;
+  readonly #view: PartialView | null;
   /** For each process, its events in sequence order. */
   readonly #eventsByProcess: readonly Uint32Array[];
   readonly #find: (process: string, sequence: number) => EventId | null;
 
   /** Use `EventLog.from`, `buildEventLog` or `readShiViz`. */
-  constructor(table: EventTable, eventsByProcess: readonly Uint32Array[]) {
+  constructor(table: EventTable, eventsByProcess: readonly Uint32Array[], view: PartialView | null = null) {
     if (!(table instanceof EventTable)) throw invalidArgument('An EventLog is not created with new', BUILD_USAGE);
     assert(eventsByProcess.length === table.processes.length, 'there is one event list per process');
     this.#table = table;
+    this.#view = view;
     this.#eventsByProcess = eventsByProcess;
     this.#find = (process, sequence) => this.find(process, sequence);
   }
 
   /** Creates a log from events in any order. Unlike `buildEventLog`, it throws `MalformedClock` if a clock is wrong. */
-  static from(events: Iterable<LoggedEvent>): EventLog {
-    const result = buildEventLog(events);
+  static from(events: Iterable<EventInput>, options?: EventLogOptions): EventLog {
+    const result = buildEventLog(events, options);
     if (result.type === 'valid') return result.log;
     const { process, text, reason } = result.problem;
     const problem = `The clock of the event ${JSON.stringify(text)} of ${process} is wrong: ${reason}`;
-    throw new PolderError('MalformedClock', `${problem}. Pass all events of all processes, each once.`);
+    const advice =
+      options?.partial === true
+        ? 'Pass events of one run'
+        : 'Pass all events of all processes, each once, or add the option { partial: true }';
+    throw new PolderError('MalformedClock', `${problem}. ${advice}.`);
   }
 
   get size(): number {
@@ -107,15 +138,16 @@ export class EventLog {
   }
 
   /** Returns the id of an event. Throws `InvalidArgument` if it is not in this log. */
-  idOf(event: EventReference): EventId {
+  idOf(reference: EventReference): EventId {
+    const event = typeof reference === 'number' ? reference : reviveEvent(reference);
     if (typeof event === 'number' && Number.isInteger(event) && event >= 0 && event < this.size) return event;
     if (typeof event === 'number' || LOGGED_EVENT_VALIDATOR(event, 'event') !== null) {
       const problem = `event must be an event of this log or an id below ${this.size}, but is ${describeArgument(event)}`;
       throw invalidArgument(problem, QUERY_USAGE);
     }
     const { process, clock } = event;
-    const id = this.find(process, clock.get(process));
-    if (id !== null && this.#table.clockOf(id).compare(clock) === 'equal') return id;
+    const id = this.find(process, (this.#view?.renumber(clock) ?? clock).get(process));
+    if (id !== null && this.#clockOf(id).compare(clock) === 'equal') return id;
     throw invalidArgument(`This log has no event of ${process} with the clock ${clock.toString()}`, QUERY_USAGE);
   }
 
@@ -126,12 +158,17 @@ export class EventLog {
     return {
       process: defined(this.#table.processes[slot], 'an event has a process'),
       sequence: this.#table.count(event, slot),
-      clock: this.#table.clockOf(event),
+      clock: this.#clockOf(event),
       kind: this.#table.kindOf(event),
       key: key < 0 ? null : defined(this.#table.keys[key], 'the key is in the table'),
       text: defined(this.#table.texts[event], 'the event text is in the table'),
       line: this.#table.lineOf(event),
+      ...(this.#table.data.has(event) ? { data: this.#table.data.get(event) } : null),
     };
+  }
+
+  #clockOf(event: EventId): VectorClock {
+    return this.#view?.events[event]?.clock ?? this.#table.clockOf(event);
   }
 
   /** Whether the first event could have influenced the second. Reads a single entry of the second event's clock. */

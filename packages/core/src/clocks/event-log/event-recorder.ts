@@ -1,5 +1,6 @@
 import {
   checkArgument,
+  createValidator,
   describeArgument,
   FUNCTION,
   fields,
@@ -10,10 +11,13 @@ import {
 import { PolderError } from '../../base/error.ts';
 import { isMemberId } from '../member-id.ts';
 import { CLOCK_VALIDATOR, VectorClock } from '../vector-clock.ts';
-import { type EventKind, type LoggedEvent } from './event.ts';
+import { type ClockInput, type EventKind, type LoggedEvent, reviveClock } from './event.ts';
 
 const OPTIONS_VALIDATOR = looseFields({ process: STRING, sink: FUNCTION }, 'process', 'sink');
-const DETAILS_VALIDATOR = fields<EventDetails>({ key: orNull(STRING) });
+const DETAILS_VALIDATOR = fields<EventDetails>({
+  key: orNull(STRING),
+  data: createValidator(survivesJson, 'a JSON value, without maps and sets'),
+});
 const CLOCK_OR_NULL = orNull(CLOCK_VALIDATOR);
 
 export interface EventRecorderOptions {
@@ -31,6 +35,8 @@ export interface EventRecorderOptions {
 export interface EventDetails {
   /** Identifies the data that the event accesses. Concurrent events with the same key count as a race. */
   readonly key?: string;
+  /** A JSON value, of which the event keeps a copy. */
+  readonly data?: unknown;
 }
 
 /** Keeps the vector clock of one process and records its events. */
@@ -67,11 +73,12 @@ export class EventRecorder {
   }
 
   /**
-   * Records a receive event. `senderClock` comes from `extractClock`, and is null if the message has no clock. Throws
-   * `ForgottenPast` if `senderClock` is ahead of this process's own event count, and `ClockLimit` if the merged clock
+   * Records a receive event. `received` is the sender's clock, and is null if the message has no clock. Throws
+   * `ForgottenPast` if that clock is ahead of this process's own event count, and `ClockLimit` if the merged clock
    * is too large. Nothing is recorded if the call throws.
    */
-  receive(senderClock: VectorClock | null, text: string, details: EventDetails = {}): LoggedEvent {
+  receive(received: ClockInput | null, text: string, details: EventDetails = {}): LoggedEvent {
+    const senderClock = received && reviveClock(received);
     checkArgument(CLOCK_OR_NULL, senderClock, 'the received clock', "recorder.receive(sent.clock, 'gets the order')");
     if (senderClock === null) return this.#record('receive', this.#clock, text, details);
     const [claimedCount, recordedCount] = [senderClock.get(this.process), this.#clock.get(this.process)];
@@ -87,16 +94,31 @@ export class EventRecorder {
   #record(kind: EventKind, previousClock: VectorClock, text: string, details: EventDetails): LoggedEvent {
     checkEvent(text, details);
     const clock = previousClock.tick(this.process);
-    const event: LoggedEvent = { process: this.process, clock, kind, key: details.key ?? null, text };
+    const data = details.data === undefined ? null : { data: JSON.parse(JSON.stringify(details.data)) as unknown };
+    const event: LoggedEvent = { process: this.process, clock, kind, key: details.key ?? null, text, ...data };
     this.#sink(event);
     this.#clock = clock;
     return event;
   }
 }
 
+function survivesJson(value: unknown): boolean {
+  let hasCollection = false;
+  try {
+    const json = JSON.stringify(value, (_, part: unknown) => {
+      hasCollection ||= part instanceof Map || part instanceof Set;
+      return part;
+    });
+    return json !== undefined && !hasCollection;
+  } catch {
+    return false;
+  }
+}
+
 /** Checks the arguments that describe an event. Throws `InvalidArgument`. */
 export function checkEvent(text: string, details: EventDetails = {}): void {
-  const usage = "a description and optionally a key, as in local('charges the card', { key: 'order 17' })";
+  const usage =
+    "a description and optional details, as in local('charges the card', { key: 'order 17', data: { cents: 250 } })";
   checkArgument(STRING, text, 'text', usage);
   checkArgument(DETAILS_VALIDATOR, details, 'details', usage);
 }

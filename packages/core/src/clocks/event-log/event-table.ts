@@ -20,6 +20,7 @@ export class EventTable {
   readonly processes: string[] = [];
   readonly keys: string[] = [];
   readonly texts: string[] = [];
+  readonly data: Map<EventId, unknown> = new Map();
   /** The parse error of each event whose clock could not be read. */
   readonly clockParseErrors: Map<EventId, string> = new Map();
   readonly #slotByProcess = new Map<string, number>();

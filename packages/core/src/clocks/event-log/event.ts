@@ -1,5 +1,5 @@
 import { createValidator } from '../../base/argument-checks.ts';
-import { CLOCK_VALIDATOR, type VectorClock } from '../vector-clock.ts';
+import { CLOCK_VALIDATOR, VectorClock } from '../vector-clock.ts';
 
 /** The kind of an event. Logs from other tools record no kinds, so their events have `kind: null`. */
 export type EventKind = 'local' | 'send' | 'receive';
@@ -11,7 +11,15 @@ export interface LoggedEvent {
   readonly kind: EventKind | null;
   readonly key: string | null;
   readonly text: string;
+  /** A JSON value, if the event was recorded with one. */
+  readonly data?: unknown;
 }
+
+/** A clock, or what JSON makes of it. */
+export type ClockInput = VectorClock | Readonly<Record<string, number>>;
+
+/** An event, or what JSON makes of it. */
+export type EventInput = Omit<LoggedEvent, 'clock'> & { readonly clock: ClockInput };
 
 /** An event in a log. `sequence` is the event's 1-based position within its process. */
 export interface StoredEvent extends LoggedEvent {
@@ -24,9 +32,22 @@ export interface StoredEvent extends LoggedEvent {
 export type EventId = number;
 
 /** Either an event's id, or an event object returned by `EventRecorder` or `EventLog.event`. */
-export type EventReference = EventId | LoggedEvent;
+export type EventReference = EventId | EventInput;
 
 export const LOGGED_EVENT_VALIDATOR = createValidator((value) => {
   const { process, clock, text } = (value ?? {}) as Partial<LoggedEvent>;
   return typeof process === 'string' && CLOCK_VALIDATOR(clock, 'clock') === null && typeof text === 'string';
 }, 'an event with process, clock and text');
+
+/** Restores a clock that went through JSON. Any other value is returned as it is, for a validator to judge. */
+export function reviveClock(clock: ClockInput): VectorClock {
+  const isPlain = Object.prototype.toString.call(clock) === '[object Object]' && !(clock instanceof VectorClock);
+  const isJson = isPlain && Object.values(clock).every((count) => typeof count === 'number');
+  return isJson ? VectorClock.fromJson(clock) : (clock as VectorClock);
+}
+
+/** Like `reviveClock`, for an event. */
+export function reviveEvent(event: EventInput): LoggedEvent {
+  const clock = reviveClock(event?.clock);
+  return clock === event?.clock ? (event as LoggedEvent) : { ...event, clock };
+}

@@ -13,7 +13,7 @@ import {
   POLDER_PARSER,
   type ShiVizPatterns,
 } from './shiviz-pattern.ts';
-import { unescapeText } from './shiviz-text.ts';
+import { parseTextLine } from './shiviz-text.ts';
 
 const SOURCE_VALIDATOR = createValidator(
   (value) => typeof value === 'string' || ArrayBuffer.isView(value),
@@ -131,14 +131,16 @@ class TraceReader {
       match.indices?.groups?.['clock']?.[0] ?? (this.#parser === DEFAULT_PARSER ? end - clock.length : match.index);
     this.#advance(body, clockOffset);
     const key = groups['key'] ?? null;
-    const text = groups['event'] ?? '';
+    const textLine = groups['event'] ?? '';
+    const { text, data } = isPolderFormat ? parseTextLine(textLine) : { text: textLine };
     const event = this.#table.append(
       this.#table.slotOf(groups['host'] ?? ''),
       parseKind(groups['kind']),
       isPolderFormat ? decodeKey(key) : key,
-      isPolderFormat ? unescapeText(text) : text,
+      text,
       this.#line,
     );
+    if (data !== undefined) this.#table.data.set(event, data);
     this.#readClock(event, clock);
     this.#advance(body, end);
   }

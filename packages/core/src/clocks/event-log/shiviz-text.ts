@@ -31,3 +31,24 @@ export function toSingleLine(text: string): string {
   const line = text.replace(/[\n\r\u2028\u2029]+/g, ' ');
   return line.startsWith('=') ? ` ${line}` : line;
 }
+
+/** Precedes an event's data on the line of its text. No escaped text contains it. */
+const DATA_MARKER = ' \\data=';
+
+export function formatData(data: unknown): string {
+  return data === undefined ? '' : `${DATA_MARKER}${escapeText(JSON.stringify(data))}`;
+}
+
+/** Data that is not JSON, as in a truncated file, stays part of the text. */
+export function parseTextLine(line: string): { readonly text: string; readonly data?: unknown } {
+  const end = line.indexOf(DATA_MARKER);
+  if (end < 0) return { text: unescapeText(line) };
+  try {
+    return {
+      text: unescapeText(line.slice(0, end)),
+      data: JSON.parse(unescapeText(line.slice(end + DATA_MARKER.length))),
+    };
+  } catch {
+    return { text: unescapeText(line) };
+  }
+}

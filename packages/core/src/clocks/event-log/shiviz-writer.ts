@@ -1,14 +1,14 @@
 import { checkArgument, ITERABLE, looseFields, oneOf, STRING } from '../../base/argument-checks.ts';
-import { LOGGED_EVENT_VALIDATOR, type LoggedEvent } from './event.ts';
+import { type EventInput, LOGGED_EVENT_VALIDATOR, reviveEvent } from './event.ts';
 import { checkProcessName } from './event-recorder.ts';
 import { DEFAULT_PARSER, POLDER_DELIMITER, POLDER_PARSER } from './shiviz-pattern.ts';
-import { escapeText, toSingleLine } from './shiviz-text.ts';
+import { escapeText, formatData, toSingleLine } from './shiviz-text.ts';
 
 const FORMAT_VALIDATOR = oneOf('polder', 'default');
 const TRACE_VALIDATOR = looseFields({ label: STRING, events: ITERABLE }, 'label', 'events');
 
 /**
- * The `polder` format includes each event's kind and key. `default` is the format that ShiViz expects if no custom
+ * The `polder` format includes each event's kind, key and data. `default` is the format that ShiViz expects if no custom
  * parser pattern is given.
  */
 export type ShiVizFormat = 'polder' | 'default';
@@ -26,15 +26,16 @@ export function shiVizDelimiter(label: string): string {
 }
 
 /** Returns the two lines of an event. Throws `InvalidProcessName`. */
-export function formatShiViz(event: LoggedEvent, format: ShiVizFormat = 'polder'): string {
+export function formatShiViz(input: EventInput, format: ShiVizFormat = 'polder'): string {
   const usage = "formatShiViz(recorder.local('starts'))";
+  const event = reviveEvent(input);
   checkArgument(LOGGED_EVENT_VALIDATOR, event, 'event', usage);
   checkArgument(FORMAT_VALIDATOR, format, 'format', usage);
   checkProcessName(event.process);
-  const { process, clock, kind, key, text } = event;
+  const { process, clock, kind, key, text, data } = event;
   switch (format) {
     case 'polder':
-      return `${process} ${clock.toString()} ${kind ?? '-'} ${encodeKey(key)}\n${escapeText(text)}\n`;
+      return `${process} ${clock.toString()} ${kind ?? '-'} ${encodeKey(key)}\n${escapeText(text)}${formatData(data)}\n`;
     case 'default':
       return `${toSingleLine(text)}\n${process} ${clock.toString()}\n`;
   }
@@ -42,7 +43,7 @@ export function formatShiViz(event: LoggedEvent, format: ShiVizFormat = 'polder'
 
 /** Formats the traces as a complete ShiViz log file. */
 export function writeShiViz(
-  traces: Iterable<{ readonly label: string; readonly events: Iterable<LoggedEvent> }>,
+  traces: Iterable<{ readonly label: string; readonly events: Iterable<EventInput> }>,
   format: ShiVizFormat = 'polder',
 ): string {
   const usage = "writeShiViz([{ label: 'run 1', events }])";
