@@ -30,7 +30,8 @@ import {
   varint,
 } from '../../consensus/codecs.ts';
 import type { Codec } from '../../consensus/replica.ts';
-import { MEMBER_COUNT, MICROSECONDS, PROTOCOL } from './argument-validators.ts';
+import { MEMBER_COUNT, PROTOCOL } from './argument-validators.ts';
+import { type SimulatedDuration, toMicroseconds } from './duration.ts';
 import { describeCallback, describeCrash, ScenarioError, Violation } from './errors.ts';
 import type { ShutdownMode } from './faults/fault.ts';
 import { linksBetweenGroups, randomSplit } from './faults/partitions.ts';
@@ -290,18 +291,16 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /** Runs for this long in virtual time. */
-  run(durationUs: number): void {
-    checkArgument(MICROSECONDS, durationUs, 'durationUs', 'simulation.run(seconds(1))');
-    const endUs = this.#nowUs + durationUs;
+  run(duration: SimulatedDuration): void {
+    const endUs = this.#nowUs + toMicroseconds(duration, 'duration', "simulation.run('1s')");
     while (this.stepIfDueBy(endUs));
   }
 
-  /** Runs until the predicate is true, checking it after every event. Returns false if `limitUs` elapses first. */
-  runUntil(predicate: () => boolean, limitUs: number): boolean {
-    const usage = 'simulation.runUntil(() => simulation.leader() !== 0, seconds(10))';
+  /** Runs until the predicate is true, checking it after every event. Returns false if `limit` elapses first. */
+  runUntil(predicate: () => boolean, limit: SimulatedDuration): boolean {
+    const usage = "simulation.runUntil(() => simulation.leader() !== 0, '10s')";
     checkArgument(FUNCTION, predicate, 'predicate', usage);
-    checkArgument(MICROSECONDS, limitUs, 'limitUs', usage);
-    const endUs = this.#nowUs + limitUs;
+    const endUs = this.#nowUs + toMicroseconds(limit, 'limit', usage);
     while (!predicate()) if (!this.stepIfDueBy(endUs)) return false;
     return true;
   }

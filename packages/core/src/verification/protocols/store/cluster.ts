@@ -1,18 +1,17 @@
 import {
   BOOLEAN,
-  BYTES,
   COUNT,
   checkArgument,
   FUNCTION,
   fields,
   INTEGER,
   listOf,
-  looseFields,
   NON_NEGATIVE,
   OBJECT,
   POSITIVE,
   STRING,
 } from '../../../base/argument-checks.ts';
+import { text, utf8 } from '../../../base/bytes.ts';
 import type { Codec } from '../../../consensus/replica.ts';
 import { decodeFrame } from '../../../driver/index.ts';
 import type { KvRequest } from '../../../kv/index.ts';
@@ -22,12 +21,12 @@ import { Simulation } from '../../simulation/simulation.ts';
 import type { SimulationOptions } from '../../simulation/simulation-types.ts';
 import type { DiskSpeed } from '../../simulation/world/member-world.ts';
 import type { FrameVerdict } from '../../simulation/world/network.ts';
+import { type CallOptions, checkRequest, runCall } from './cluster-calls.ts';
 import type { StoreInvariants } from './invariants.ts';
 import { exactChanges, getVoterIds } from './membership.ts';
 import { type StoreProtocolDefinition, type StoreRun, storeProtocol } from './protocol.ts';
 import type { StoreOptions, StoreOutcome, StoreTypes } from './types.ts';
 
-const REQUEST = looseFields({ type: STRING, key: BYTES, value: BYTES, rangeEnd: BYTES }, 'type');
 const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
   {
     members: MEMBER_COUNT,
@@ -64,13 +63,19 @@ const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
 /** The outcome of a request so far. */
 export type Outcome = { readonly type: 'pending' } | StoreOutcome;
 
+interface TextEntry {
+  readonly key: string;
+  readonly text: string;
+  json(): unknown;
+}
+
 const PENDING: Outcome = { type: 'pending' };
 
 /** A simulated store for tests that control each step. */
 export class StoreCluster<Message> extends Simulation<StoreTypes> {
   readonly #codec: Codec<Message>;
   /** The outcomes received so far, by request ID. Not part of the saved state. */
-  readonly #outcomes = new Map<number, Outcome>();
+  readonly #outcomes = new Map<number, StoreOutcome>();
   /** Requests to a member that is down are rejected immediately, and get negative IDs from this counter. */
   #lastRejectedId = 0;
 
@@ -104,6 +109,41 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
       if (status?.role === 'leader' && status.term > leader.term) leader = status;
     }
     return leader.id;
+  }
+
+  /** Writes at a member, and runs until it responds. A failure has a `code` and an `outcome`, as in the client. */
+  put(member: number, key: string, value: string, options: CallOptions = {}): { readonly revision: number } {
+    checkArgument(STRING, key, 'key', "cluster.put(1, 'x', '1')");
+    checkArgument(STRING, value, 'value', "cluster.put(1, 'x', '1')");
+    const { header } = this.#call(member, 'propose', { type: 'put', key: utf8(key), value: utf8(value) }, options);
+    return { revision: header.revision };
+  }
+
+  /** Reads linearizably at a member, and runs until it responds. */
+  get(
+    member: number,
+    key: string,
+    options: CallOptions = {},
+  ): { readonly entry: TextEntry | null; readonly revision: number } {
+    checkArgument(STRING, key, 'key', "cluster.get(1, 'x')");
+    const response = this.#call(member, 'read', { type: 'range', key: utf8(key) }, options);
+    const [found] = response.type === 'range' ? response.kvs : [];
+    const { revision } = response.header;
+    if (found === undefined) return { entry: null, revision };
+    return { entry: { key, text: text(found.value), json: () => JSON.parse(text(found.value)) }, revision };
+  }
+
+  #call(
+    member: number,
+    kind: 'propose' | 'read',
+    request: KvRequest,
+    options: CallOptions,
+  ): ReturnType<typeof runCall> {
+    const send = () => {
+      const id = this.#submit(member, kind, request);
+      return () => this.#outcomes.get(id);
+    };
+    return runCall(this, kind, send, options);
   }
 
   /** Sends a write. Returns a request ID to pass to `outcome()`. */
@@ -149,7 +189,7 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
   }
 
   #submit(member: number, kind: 'propose' | 'read', request: KvRequest): number {
-    checkArgument(REQUEST, request, 'request', "cluster.propose(1, { type: 'put', key: utf8('x'), value: utf8('1') })");
+    checkRequest(kind, request);
     const id = this.sendRequest(member, { kind, request });
     if (id !== 0) return id;
     this.#outcomes.set(--this.#lastRejectedId, { type: 'rejected', reason: 'NoLeader' });
