@@ -145,7 +145,8 @@ it('the code fragments in docs/EMBEDDING.md compile and behave as documented', a
   const outputLines = await runSamples(
     'embedding',
     `
-import { type ApplyContext, LocalNetwork, restoreReplicated, startMember, startReplicated, text } from '@polder/server';
+import { inProcess, key, put } from '@polder/client';
+import { type ApplyContext, LocalNetwork, restoreReplicated, startMember, startReplicated } from '@polder/server';
 ${/^class Counter.*?^\}/ms.exec(counterSample)?.[0]}
 const stateMachine = () => new Counter();
 ${optionsCode}
@@ -168,10 +169,10 @@ console.log('doubled', new Doubler().apply({ add: 3, double: true }, { index: 1,
 
 const member = await startMember();
 const signal = AbortSignal.timeout(3_000);
-try { ${storeSample} } catch (error) { console.log((error as { code: string }).code); }
+{ ${storeSample} }
 `,
   );
-  for (const line of ['reads 1 1 1', 'members a,b,d', 'restored 2', 'doubled 6', 'local 3', 'running', 'Aborted'])
+  for (const line of ['reads 1 1 1', 'members a,b,d', 'restored 2', 'doubled 6', 'local 3', 'running'])
     expect(outputLines).toContain(line);
 });
 
@@ -181,12 +182,13 @@ it('the samples in docs/REGISTERS.md and the backup sample in docs/SQLITE.md beh
   const outputLines = await runSamples(
     'stores',
     `
-import { startMember, text } from '@polder/server';
+import { inProcess } from '@polder/client';
+import { startMember } from '@polder/server';
 import { restoreSqlite } from '@polder/server/sqlite';
 const member = await startMember({ registers: { buckets: [{ prefix: 'carts/', admits: 'siblings' }] } });
 const merge = (siblings: readonly unknown[]) => String(siblings.length);
 ${registersSample}
-console.log('registers', value && text(value), (await member.registers.siblings('carts/a')).siblings.length);
+console.log('registers', entry?.text, (await member.registers.siblings('carts/a')).siblings.length);
 ${seatsSample.replace('await db.close();', backupSample.replaceAll('/backups/', 'backup-'))}
 const restored = await replicatedSqlite({ name: 'a', dataDirectory: 'new/a' });
 console.log('restored', await restored.read((sql) => sql.prepare('select customer from seats').get()?.['customer']));

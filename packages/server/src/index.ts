@@ -17,6 +17,7 @@ export {
 } from './causality/causal-service.ts';
 export { type EventLogOptions, MemberEventLog } from './causality/member-event-log.ts';
 export * from './deprecated.ts';
+export { type Cluster, type ClusterMemberStatus, type ClusterOptions, startCluster } from './embed/member/cluster.ts';
 export {
   Member,
   type MemberConfig,
@@ -48,7 +49,7 @@ export type {
 } from './embed/state-machine/state-machine.ts';
 export type { CallOptions, ProposeOptions } from './host/calls.ts';
 export type { CloseOptions } from './host/leadership.ts';
-export { LocalNetwork } from './host/local-network.ts';
+export { LocalNetwork, type NetworkConditions } from './host/local-network.ts';
 export type { MemberEventMap, MemberEvents } from './host/member-event-emitter.ts';
 export { MEMBERSHIP_PATH, type MemberChangeById, type MembershipRequest } from './host/membership/request.ts';
 export { optionsToRejoin } from './host/membership/self-replacement.ts';

@@ -7,10 +7,9 @@ import { toTimeoutMs } from '../support/duration.ts';
 import { ClientError, type ErrorCode, type Outcome } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { withSpan } from '../telemetry/spans.ts';
-import type { MemberConnection } from '../transport/grpc/member-connection.ts';
 import { abortError, describeOutcome } from '../transport/remote/calls.ts';
 import { classifyOrRethrow } from '../transport/remote/failure.ts';
-import { type MembersOptions, type RegisterMembers, SERVICE } from './members.ts';
+import { type CallEnvironment, type MemberSource, type RegisterConnection, SERVICE } from './member-source.ts';
 
 const DEFAULT_TIMEOUT_MS = 5_000;
 /** The fraction of the timeout that a call may wait for a member outside of the minority. */
@@ -83,8 +82,8 @@ export interface CallPlan {
 export class RegisterCall {
   /** Whether the call has given up looking for a member that is in contact with a majority. */
   acceptsMinority = false;
-  readonly #members: RegisterMembers;
-  readonly #environment: MembersOptions;
+  readonly #members: MemberSource;
+  readonly #environment: CallEnvironment;
   readonly #signal: AbortSignal | undefined;
   readonly #timeoutMs: number;
   readonly #deadlineMs: number;
@@ -95,7 +94,7 @@ export class RegisterCall {
   #lastError: ClientError | null = null;
   #hasMetMinority = false;
 
-  constructor(members: RegisterMembers, environment: MembersOptions, options: RequestOptions) {
+  constructor(members: MemberSource, environment: CallEnvironment, options: RequestOptions) {
     this.#members = members;
     this.#environment = environment;
     this.#signal = options.signal;
@@ -128,7 +127,7 @@ export class RegisterCall {
   }
 
   /** Waits for a member that this call has not tried. After the last one, it backs off and starts over. */
-  async connect(): Promise<MemberConnection> {
+  async connect(): Promise<RegisterConnection> {
     const { clock, closeSignal } = this.#environment;
     const backoff = new Backoff(clock, BACKOFF);
     const stop = new LinkedController(this.#signal, closeSignal);
@@ -157,14 +156,14 @@ export class RegisterCall {
   }
 
   /** Throws unless another attempt is safe, and may succeed. */
-  #onFailure({ type }: CallPlan, connection: MemberConnection, cause: unknown): void {
+  #onFailure({ type }: CallPlan, connection: RegisterConnection, cause: unknown): void {
     const { error, tag } = readFailure(cause);
     // An attempt that ran out of time says less than the failure before it.
     if (error.code !== 'Timeout' || this.#lastError === null || type !== 'read') this.#lastError = error;
     if (type !== 'read' && error.outcome === 'unknown') this.#outcome = 'unknown';
     if (type === 'strongWrite') this.#tag ??= tag;
     this.#hasMetMinority ||= error.code === 'NoMajority';
-    this.#tried.add(connection.endpoint.address);
+    this.#tried.add(connection.endpoint?.address ?? '');
     if (MEMBER_FAILURES.includes(error.code) && this.#signal?.aborted !== true) this.#members.leave(connection);
     this.#throwIfOver();
     // Under a new tag, the write could undo a later one, such as a logout.

@@ -10,18 +10,16 @@ import { ClientError, misuseError } from '../support/error.ts';
 import type { Endpoint } from '../transport/grpc/endpoints.ts';
 import { type FailoverOptions, toConnectError } from '../transport/grpc/failover.ts';
 import { MemberConnection } from '../transport/grpc/member-connection.ts';
+import { type CallEnvironment, type MemberSource, SERVICE } from './member-source.ts';
 
-export const SERVICE = '/polder.registers.v1.Registers';
 const DIAL_STAGGER_MS = 250;
 const PROBE_TIMEOUT_MS = 2_000;
 /** A connection that was idle for this long is probed first, because a write on a dead one has an unknown outcome. */
 const IDLE_MS = 10_000;
 
-export type MembersOptions = Pick<FailoverOptions, 'endpoints' | 'clock' | 'tls' | 'user'> & {
-  readonly closeSignal: AbortSignal;
-};
+type MembersOptions = Pick<FailoverOptions, 'endpoints' | 'tls' | 'user'> & CallEnvironment;
 
-export class RegisterMembers {
+export class RegisterMembers implements MemberSource {
   readonly #options: MembersOptions;
   readonly #connections = new Map<string, MemberConnection>();
   readonly #dials = new Map<string, Promise<MemberConnection>>();
@@ -39,7 +37,6 @@ export class RegisterMembers {
     });
   }
 
-  /** Returns the current member, unless it must be found or probed first, or is among the `tried` addresses. */
   current(tried: ReadonlySet<string>): MemberConnection | null {
     const current = this.#current;
     const nowMs = this.#options.clock.monotonicMs();
@@ -49,7 +46,6 @@ export class RegisterMembers {
     return current;
   }
 
-  /** Finds a ready member that is not among the `tried` addresses. Rejects with a `ClientError` if there is none. */
   find(tried: ReadonlySet<string>): Promise<MemberConnection> {
     if (tried.size > 0) return this.#findAmongOthers(tried);
     this.#search ??= this.#findAmongOthers(new Set()).finally(() => {
@@ -58,12 +54,10 @@ export class RegisterMembers {
     return this.#search;
   }
 
-  /** Converts a time on this process's monotonic clock to the member's wall clock. */
   toMemberTime({ endpoint }: MemberConnection, monotonicMs: number): bigint {
     return BigInt(Math.ceil(monotonicMs + (this.#clockOffsetsMs.get(endpoint.address) as number)));
   }
 
-  /** Sends later requests to another member. */
   leave(connection: MemberConnection): void {
     if (this.#current !== connection) return;
     this.#current = null;

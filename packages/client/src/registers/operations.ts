@@ -8,7 +8,7 @@ import { argumentTypeError, ClientError, misuseError } from '../support/error.ts
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
 import { type CallPlan, isTransient, RegisterCall, toCallTimeoutMs } from './call.ts';
-import { type MembersOptions, RegisterMembers } from './members.ts';
+import type { CallEnvironment, MemberSource } from './member-source.ts';
 import { mergeTokens } from './token.ts';
 import type {
   ConsistencyLevel,
@@ -35,15 +35,15 @@ export type Session = { token: string } | null;
 type Span = Parameters<Registers['entries']>[0];
 
 export class RegisterOperations {
-  readonly #environment: MembersOptions;
-  readonly #members: RegisterMembers;
+  readonly #environment: CallEnvironment;
+  readonly #members: MemberSource;
   readonly #prefix: string;
   /** The end of the latest `update` of each key. */
   readonly #updates = new Map<string, Promise<void>>();
 
-  constructor(environment: MembersOptions, prefix: string) {
+  constructor(members: MemberSource, environment: CallEnvironment, prefix: string) {
     this.#environment = environment;
-    this.#members = new RegisterMembers(environment);
+    this.#members = members;
     this.#prefix = prefix;
   }
 

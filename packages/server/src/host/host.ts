@@ -158,7 +158,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     let disk: FileDisk | MemoryDisk | undefined;
     try {
       const fileSystem = telemetry.disk.instrument(environment.fileSystem ?? realFileSystem);
-      disk = await openDisk(options, fileSystem);
+      disk = await openDisk(options, fileSystem, environment.volumes?.consensus);
       const backupId = disk instanceof FileDisk ? await readBackupId(disk, fileSystem) : NO_BACKUP;
       const hostOptions = { ...withRecordedId(options, disk.identity), backupId };
       host = new Host(hostOptions, telemetry, disk, createMachineBinding, environment);

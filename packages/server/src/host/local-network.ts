@@ -1,8 +1,9 @@
 /** Connects members in one process without sockets, for tests and experiments. */
 import { generateKeyPairSync } from 'node:crypto';
 import { PolderError } from '@polder/core';
-import { checkArgument, listOf, WELL_FORMED_STRING } from '../base/arguments.ts';
+import { checkArgument, createValidator, fields, listOf, WELL_FORMED_STRING } from '../base/arguments.ts';
 import { SYSTEM_CLOCK } from '../base/clock.ts';
+import { DURATION, toMs } from '../base/duration.ts';
 import { invalidTargetError } from '../base/errors.ts';
 import type { Hello } from '../transport/handshake.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
@@ -48,9 +49,20 @@ interface InFlightFrame {
   readonly channel: number;
 }
 
-const NAME_LIST = listOf(WELL_FORMED_STRING);
+export interface NetworkConditions {
+  /** How long each message travels: milliseconds, or a duration such as `'50ms'`. Default: 0. */
+  readonly delay?: number | string;
+  /** The probability that a message is lost. Default: 0. */
+  readonly loss?: number;
+}
 
-/** An in-process network for the members of one cluster. Frames arrive asynchronously and in order. */
+const NAME_LIST = listOf(WELL_FORMED_STRING);
+const CONDITIONS = fields<NetworkConditions>({
+  delay: DURATION,
+  loss: createValidator((value) => typeof value === 'number' && value >= 0 && value <= 1, 'a number from 0 to 1'),
+});
+
+/** An in-process network for the members of one cluster. Frames arrive asynchronously, and in order while the delay is constant. */
 export class LocalNetwork {
   readonly #endpoints = new Map<number, Endpoint>();
   readonly #idsByName = new Map<string, number>();
@@ -58,6 +70,15 @@ export class LocalNetwork {
   /** Maps each member to its side of the current partition. Members that are not listed share one side. */
   #sides = new Map<number, number>();
   readonly #keyPairs = new Map<string, { readonly privateKey: string; readonly publicKey: string }>();
+  #delayMs = 0;
+  #loss = 0;
+
+  /** Delays or drops the messages between all members. Replaces the earlier conditions, so `{}` restores a perfect network. */
+  setConditions(conditions: NetworkConditions): void {
+    checkArgument(CONDITIONS, conditions, 'conditions', "{ delay: '50ms', loss: 0.1 }");
+    this.#delayMs = toMs(conditions.delay ?? 0);
+    this.#loss = conditions.loss ?? 0;
+  }
 
   /** Drops all frames from and to this member. The member keeps running and does not notice. */
   cut(name: string): void {
@@ -137,10 +158,13 @@ export class LocalNetwork {
   }
 
   #send({ from, to, directoryId, frame, channel }: InFlightFrame): void {
-    SYSTEM_CLOCK.soon(() => {
+    if (this.#loss > 0 && Math.random() < this.#loss) return;
+    const deliver = (): void => {
       if (!this.#isConnected(from, to)) return;
       this.#endpoints.get(to)?.onFrame(from, directoryId, frame, channel);
-    });
+    };
+    if (this.#delayMs === 0) SYSTEM_CLOCK.soon(deliver);
+    else SYSTEM_CLOCK.after(this.#delayMs, deliver, 'background');
   }
 
   #isConnected(from: number, to: number): boolean {

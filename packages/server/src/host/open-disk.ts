@@ -4,7 +4,7 @@ import { FileDisk, toOpenError } from '../storage/disk/file-disk.ts';
 import type { FileSystem } from '../storage/disk/file-system.ts';
 import type { Owner } from '../storage/disk/identity.ts';
 import { isQuarantineUnfinished, quarantineFiles } from '../storage/disk/quarantine.ts';
-import { MemoryDisk } from '../storage/memory-disk.ts';
+import { MemoryDisk, type MemoryVolume } from '../storage/memory-disk.ts';
 import { checkReplacementOptions, isUnusableDirectory, mayReplaceItself } from './membership/self-replacement.ts';
 import type { HostOptions } from './options.ts';
 
@@ -13,10 +13,14 @@ import type { HostOptions } from './options.ts';
  * itself (to rejoin the cluster without its data), unusable files are quarantined. Throws `InvalidOptions` and the
  * errors of `FileDisk.open`.
  */
-export async function openDisk(options: HostOptions, fileSystem: FileSystem): Promise<FileDisk | MemoryDisk> {
+export async function openDisk(
+  options: HostOptions,
+  fileSystem: FileSystem,
+  volume?: MemoryVolume,
+): Promise<FileDisk | MemoryDisk> {
   checkReplacementOptions(options);
   const { cluster, consensus, dataDirectory, join: joins = false, replace = false, self, state, logger } = options;
-  if (dataDirectory === undefined) return new MemoryDisk();
+  if (dataDirectory === undefined) return new MemoryDisk(volume);
   const directory = resolve(dataDirectory);
   const protocol = consensus === undefined ? {} : { consensus };
   const owner: Owner = { cluster, member: self.name, state, joins, replaces: replace, ...protocol };

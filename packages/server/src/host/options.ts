@@ -32,6 +32,7 @@ import type { EventLogOptions } from '../causality/member-event-log.ts';
 import type { FileSystem } from '../storage/disk/file-system.ts';
 import type { StateKind } from '../storage/disk/state-kind.ts';
 import type { LmdbStorageOptions, MemberStorage } from '../storage/lmdb-storage.ts';
+import type { MemoryVolume } from '../storage/memory-disk.ts';
 import type { SpaceMonitorOptions } from '../storage/space-monitor.ts';
 import { guardLog } from '../transport/guard-log.ts';
 import { getStdoutLog } from '../transport/stdout-log.ts';
@@ -127,6 +128,8 @@ type AnyDriverOptions = DriverOptions<unknown, unknown, unknown, unknown>;
 /** Dependencies and settings that tests override. */
 export interface MemberEnvironment {
   readonly fileSystem?: FileSystem;
+  /** The disks of a member without a data directory. Default: new ones. */
+  readonly volumes?: Readonly<Record<'consensus' | 'registers', MemoryVolume>>;
   readonly createStorage?: (options: LmdbStorageOptions) => MemberStorage;
   /** How the free disk space is measured, and how often. */
   readonly space?: Pick<SpaceMonitorOptions, 'spaceOf' | 'everyMs'>;

@@ -18,7 +18,7 @@ import type { MemberEnvironment } from '../host/options.ts';
 import { RealWorld } from '../host/world/real-world.ts';
 import { FileDisk } from '../storage/disk/file-disk.ts';
 import { REGISTERS_DIRECTORY } from '../storage/disk/state-kind.ts';
-import { MemoryDisk } from '../storage/memory-disk.ts';
+import { MemoryDisk, type MemoryVolume } from '../storage/memory-disk.ts';
 import { MeasuredDisk } from './measured-disk.ts';
 import { type RegistersSettings, toInitialData } from './settings.ts';
 
@@ -41,6 +41,7 @@ export interface EngineOptions extends RegistersSettings, Pick<MemberEnvironment
   readonly onResponse: (id: number, outcome: RegisterOutcome) => void;
   /** Called after a fatal error. The engine must then be stopped. */
   readonly onFailure: (error: Error) => void;
+  readonly volume?: MemoryVolume | undefined;
 }
 
 export class RegistersEngine {
@@ -93,7 +94,7 @@ export class RegistersEngine {
     const owner = { cluster, member: self.name, ...(fileSystem === undefined ? {} : { fileSystem }) };
     const disk =
       dataDirectory === undefined
-        ? new MemoryDisk()
+        ? new MemoryDisk(options.volume)
         : await FileDisk.open(join(dataDirectory, REGISTERS_DIRECTORY), owner);
     const engine = await RegistersEngine.#create(disk, memberHost, options);
     const opened = new Promise<Error | null>((resolve) => {

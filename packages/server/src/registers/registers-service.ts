@@ -41,7 +41,7 @@ export type ClusterMemberHost = MemberHost &
   ClusterView &
   Pick<Host<never, never, never, never>, 'admission' | 'addressesOf'>;
 
-export interface ServiceOptions extends Pick<EngineOptions, 'buckets' | 'initial' | 'fileSystem'> {
+export interface ServiceOptions extends Pick<EngineOptions, 'buckets' | 'initial' | 'fileSystem' | 'volume'> {
   /** The initial members, if this member is one of them, or null if it joined the cluster later. */
   readonly initialMembers: readonly number[] | null;
   readonly space: MemberSpace;

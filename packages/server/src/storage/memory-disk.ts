@@ -1,19 +1,30 @@
-/** Behaves like `FileDisk` but keeps files in memory, for members whose data need not survive a restart. */
+/** Behaves like `FileDisk` but keeps files in memory, for members whose data need not outlive the process. */
 import { randomInt } from 'node:crypto';
 import { assert, type Disk, type DiskOperation, type DiskResult } from '@polder/core';
 
 /** A file is stored as a list of appended chunks, so that it can grow without being copied. */
 type Chunks = Uint8Array[];
 
-export class MemoryDisk implements Disk {
+/** What a `MemoryDisk` stores. A member that is restarted with the same volume has all its data. */
+export class MemoryVolume {
   /**
    * Each instance gets a random directory id, because a member that has lost its data must not resume its old identity
    * (rule R26 in core's verification/protocols/zoo/README.md).
    */
   readonly identity = { directory: randomInt(1, 2 ** 48 - 1) };
-  readonly #files = new Map<string, Chunks>();
+  readonly files = new Map<string, Chunks>();
+}
+
+export class MemoryDisk implements Disk {
+  readonly identity: MemoryVolume['identity'];
+  #files: MemoryVolume['files'];
   #onResult: ((token: number, result: DiskResult) => void) | null = null;
   #isClosed = false;
+
+  constructor({ identity, files } = new MemoryVolume()) {
+    this.identity = identity;
+    this.#files = files;
+  }
 
   onComplete(deliver: (token: number, result: DiskResult) => void): void {
     assert(this.#onResult === null, 'completions have one receiver');
@@ -38,7 +49,7 @@ export class MemoryDisk implements Disk {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#files.clear();
+    this.#files = new Map();
   }
 
   #run(operation: DiskOperation): DiskResult {

@@ -46,10 +46,11 @@ export async function connectBasicStore(
   const streamConnections = new Failover(failoverOptions);
   const transport = new GrpcTransport({ clock, requestConnections, streamConnections, batcherClass });
   let operations: Promise<RegisterOperations> | undefined;
+  const environment = { ...failoverOptions, closeSignal: transport.closeSignal };
   const loadRegisters = (): Promise<RegisterOperations> =>
-    (operations ??= import('../../registers/operations.ts').then(
-      ({ RegisterOperations }) =>
-        new RegisterOperations({ ...failoverOptions, closeSignal: transport.closeSignal }, prefix ?? ''),
+    (operations ??= Promise.all([import('../../registers/operations.ts'), import('../../registers/members.ts')]).then(
+      ([{ RegisterOperations }, { RegisterMembers }]) =>
+        new RegisterOperations(new RegisterMembers(environment), environment, prefix ?? ''),
     ));
   try {
     const connectStore = (limits: RequestOptions) => waitForFirstConnection(requestConnections, limits);

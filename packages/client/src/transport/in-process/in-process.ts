@@ -2,6 +2,9 @@
 
 import { requestLease } from '../../lease.ts';
 import { withRecipes } from '../../recipes/index.ts';
+import { createRegisters } from '../../registers/index.ts';
+import type { RegisterOperations } from '../../registers/operations.ts';
+import type { Registers } from '../../registers/types.ts';
 import {
   isRead,
   type LeaseOptions,
@@ -44,11 +47,23 @@ export interface EmbeddedStoreOptions {
  * Returns the store of an in-process member, such as the result of `startMember` from `@polder/server`. Closing the
  * store does not close the member, which may have other users.
  */
-export function inProcess(member: EmbeddedMember, options: Pick<EmbeddedStoreOptions, 'prefix'> = {}): Store {
+export function inProcess(
+  member: EmbeddedMember,
+  options: Pick<EmbeddedStoreOptions, 'prefix'> = {},
+): Store & { readonly registers: Registers } {
   if (typeof member?.keepAlive !== 'function')
     throw argumentTypeError('The first argument of inProcess', member, 'a member', 'inProcess(await startMember())');
   checkOptions('inProcess', options, ['prefix']);
-  return withRecipes(embeddedStore(member, options));
+  const transport = new MemberTransport(member, systemClock);
+  const environment = { clock: systemClock, closeSignal: transport.closeSignal };
+  let operations: Promise<RegisterOperations> | undefined;
+  const registers = createRegisters(
+    () =>
+      (operations ??= import('./registers.ts').then(({ createOperations }) =>
+        createOperations(member, environment, options.prefix ?? ''),
+      )),
+  );
+  return { ...withRecipes(new TransportStore(transport, options.prefix)), registers };
 }
 
 /** Like `inProcess`, but without the recipes (locks, elections, queues and so on). Tests can inject a clock. */

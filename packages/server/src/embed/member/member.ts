@@ -2,6 +2,7 @@
  * Starts a member of a replicated store in the caller's process: wires up the store, the registers (a separate,
  * leaderless keyspace) and, if requested, the client listener.
  */
+import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { PolderError, protocolOf } from '@polder/core';
 import { DurableKvStateMachine, type KvRequest, type KvResult, KvStateMachine } from '@polder/core/kv';
 import { parseDuration } from '@polder/resilience/duration';
@@ -15,8 +16,10 @@ import {
   startAutoCompaction,
 } from '../../api/etcd/auto-compaction.ts';
 import { raiseFailedStartAlarm } from '../../api/etcd/failed-start-alarm.ts';
+import type { GrpcMethods } from '../../api/grpc/server.ts';
 import { type CorsRules, parseOrigin } from '../../api/http/cors.ts';
 import { startClientListener } from '../../api/http/listener.ts';
+import { registersMethods } from '../../api/registers/methods.ts';
 import { writeOperationMetrics } from '../../api/store-metrics.ts';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
 import type { CallOptions } from '../../host/calls.ts';
@@ -131,6 +134,7 @@ export const PBFT_QUOTA_BYTES = 32 * 1024 * 1024;
 /** A member of a replicated store. Created by `startMember`. */
 export class Member extends StoreClient {
   readonly #host: KvHost;
+  readonly #registersMethods: GrpcMethods;
   /** URL for etcd clients and browsers, or null if the member has no client port. */
   readonly clientUrl: string | null;
   /** A separate keyspace without a leader, in which each request chooses its consistency (docs/REGISTERS.md). */
@@ -146,12 +150,25 @@ export class Member extends StoreClient {
     super(host, store, leases);
     this.#host = host;
     this.registers = registers;
+    this.#registersMethods = new Map(registersMethods(registers, store));
     this.clientUrl = clientUrl;
   }
 
   status(): MemberStatus {
     const { role, term, commitIndex, appliedIndex } = this.#host.status();
     return { role, term, commitIndex, appliedIndex, revision: this.#host.machine.revision() };
+  }
+
+  /** Serves `inProcess(member).registers`. Programs do not call it. */
+  async callRegisters(
+    path: string,
+    message: Uint8Array,
+    signal: AbortSignal,
+    timeoutMs: number | null,
+  ): Promise<Uint8Array> {
+    const method = this.#registersMethods.get(path);
+    if (method?.type !== 'unary') throw new GrpcError(GrpcCode.unimplemented, `unknown method ${path}`);
+    return (await method.handle(message, signal, timeoutMs)) as Uint8Array;
   }
 
   /**
@@ -292,12 +309,13 @@ function startRegisters(
   host: KvHost,
   space: SpaceMonitor,
   { registers = {} }: MemberOptions,
-  { fileSystem }: MemberEnvironment,
+  { fileSystem, volumes }: MemberEnvironment,
 ): RegistersService {
   const initialMembers = findInitialMembers(host);
   const fileSystemOption = fileSystem === undefined ? {} : { fileSystem };
   const service = RegistersService.start(host, {
     ...registers,
+    volume: volumes?.registers,
     ...fileSystemOption,
     initialMembers,
     space,

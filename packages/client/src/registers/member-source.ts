@@ -1,0 +1,27 @@
+import type { Clock } from '../support/clock.ts';
+import type { Endpoint } from '../transport/grpc/endpoints.ts';
+import type { MemberConnection } from '../transport/grpc/member-connection.ts';
+
+export const SERVICE = '/polder.registers.v1.Registers';
+
+export interface RegisterConnection extends Pick<MemberConnection, 'call'> {
+  /** Absent for a member in this process. */
+  readonly endpoint?: Endpoint;
+}
+
+/** Chooses the member for register requests. `tried` has the addresses that have failed a call. */
+export interface MemberSource {
+  /** Returns the current member, unless it must be found or probed first, or was tried. */
+  current(tried: ReadonlySet<string>): RegisterConnection | null;
+  /** Finds a ready member that was not tried. Rejects with a `ClientError` if there is none. */
+  find(tried: ReadonlySet<string>): Promise<RegisterConnection>;
+  /** Converts a time on this process's monotonic clock to the member's wall clock. */
+  toMemberTime(connection: RegisterConnection, monotonicMs: number): bigint;
+  /** Sends later requests to another member. */
+  leave(connection: RegisterConnection): void;
+}
+
+export interface CallEnvironment {
+  readonly clock: Clock;
+  readonly closeSignal: AbortSignal;
+}

@@ -1,0 +1,33 @@
+/** Lets the client's registers call a member in this process. A failed request is retried at that same member. */
+import type { CallEnvironment, MemberSource, RegisterConnection } from '../../registers/member-source.ts';
+import { RegisterOperations } from '../../registers/operations.ts';
+import { ClientError, misuseError } from '../../support/error.ts';
+import { LinkedController } from '../../support/linked-controller.ts';
+import type { EmbeddedMember } from './embedded-member.ts';
+
+export function createOperations(
+  member: EmbeddedMember,
+  environment: CallEnvironment,
+  prefix: string,
+): RegisterOperations {
+  const callRegisters = member.callRegisters?.bind(member);
+  if (callRegisters === undefined)
+    throw misuseError('This member does not serve store.registers. Upgrade @polder/server.');
+  const { clock, closeSignal } = environment;
+  const connection: RegisterConnection = {
+    call(method, message, { signal, timeoutMs = null }) {
+      const controller = new LinkedController(closeSignal, signal);
+      return callRegisters(method, message, controller.signal, timeoutMs).finally(() => controller.release());
+    },
+  };
+  const source: MemberSource = {
+    current: (tried) => (tried.size === 0 ? connection : null),
+    async find(tried) {
+      if (tried.size > 0) throw new ClientError('NoAnswer', 'notApplied', 'There is no other member to ask.');
+      return connection;
+    },
+    toMemberTime: (_, monotonicMs) => BigInt(Math.ceil(clock.wallMs() + monotonicMs - clock.monotonicMs())),
+    leave: () => {},
+  };
+  return new RegisterOperations(source, environment, prefix);
+}
