@@ -1,23 +1,28 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { breaker, bulkhead, fallback, isResilienceError, pipeline } from '@polder/resilience';
 
-const reason = (error: unknown) => (isResilienceError(error) ? error.code : String(error));
-const prices = pipeline(
-  'prices',
-  fallback((outcome) => (outcome.ok ? outcome.value : `cached price (${reason(outcome.error)})`)),
-  breaker({
-    consecutiveFailures: 2,
-    openFor: '2s',
-    onStateChange: ({ from, to }) => console.log(`breaker: ${from} -> ${to}`),
-  }),
-  bulkhead({ limit: 2 }),
-);
+const useCache = fallback((outcome) => {
+  if (outcome.ok) return outcome.value;
+  const reason = isResilienceError(outcome.error) ? outcome.error.code : outcome.error;
+  return `cached price (${reason})`;
+});
+const circuit = breaker({
+  consecutiveFailures: 2,
+  openFor: '2s',
+  onStateChange: ({ from, to }) => console.log(`breaker: ${from} -> ${to}`),
+});
+const twoAtOnce = bulkhead({ limit: 2 });
+const prices = pipeline('prices', useCache, circuit, twoAtOnce);
+
 const failing = () => Promise.reject(new Error('HTTP 503'));
 const healthy = () => sleep(10, 'live price');
 
-for (const service of [failing, failing, healthy]) console.log(await prices.run(service));
+console.log(await prices.run(failing));
+console.log(await prices.run(failing));
+console.log(await prices.run(healthy));
 await sleep(3000);
 console.log(await prices.run(healthy));
 
 console.log('three concurrent calls:');
-for (const price of await Promise.all([1, 2, 3].map(() => prices.run(healthy)))) console.log(`  ${price}`);
+const calls = [prices.run(healthy), prices.run(healthy), prices.run(healthy)];
+for (const call of calls) console.log(`  ${await call}`);

@@ -1,25 +1,35 @@
-import { LocalNetwork, type RegisterError, startMember, text } from '@polder/server';
+import { ClientError, type ConsistencyLevel } from '@polder/client';
+import { startCluster } from '@polder/server';
 
-const network = new LocalNetwork();
-const members = ['a', 'b', 'c', 'd', 'e'].map((name, index) => ({ name, id: index + 1 }));
-const start = (name: string) => startMember({ name, members, network });
-const cluster = await Promise.all([start('a'), start('b'), start('c'), start('d'), start('e')]);
-for (const { registers } of cluster) await registers.write('x', 'old', { level: 'strong' });
+const cluster = await startCluster({ members: 5 });
 
-network.partition(['a', 'b'], ['c', 'd', 'e']);
-const codeOf = (error: RegisterError) => error.code;
-for (const [side, { name, registers }] of Object.entries({ minority: cluster[0], majority: cluster[4] })) {
-  for (const level of ['weak', 'eventual', 'causal', 'strong'] as const) {
-    const options = { level, timeoutMs: 2000 };
-    const write = await registers.write('x', `${name}-${level}`, options).then(() => 'ok', codeOf);
-    const read = await registers.read('x', options).then(({ value }) => value && text(value), codeOf);
-    console.log(`${side}, ${level.padEnd(8)}  write: ${write.padEnd(10)}  read: ${read}`);
+async function writeAndRead(name: string, level: ConsistencyLevel) {
+  const { registers } = cluster.client(name);
+  try {
+    await registers.write('x', `${level} at ${name}`, { level });
+    const { entry } = await registers.read('x', { level });
+    console.log(`  ${level}: wrote and read "${entry?.text}"`);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    console.log(`  ${level}: ${error.code}`);
   }
 }
 
-network.heal();
-for (const { name, registers } of cluster) {
-  const { value } = await registers.read('x', { level: 'strong' });
-  console.log(`healed, ${name} reads ${value && text(value)}`);
+const levels: ConsistencyLevel[] = ['weak', 'eventual', 'causal', 'strong'];
+cluster.partition(['m1', 'm2'], ['m3', 'm4', 'm5']);
+
+console.log('in the minority');
+for (const level of levels) await writeAndRead('m1', level);
+
+console.log('in the majority');
+for (const level of levels) await writeAndRead('m5', level);
+
+console.log('healed');
+cluster.heal();
+for (const name of cluster.names) {
+  const { registers } = cluster.client(name);
+  const { entry } = await registers.read('x', { level: 'strong' });
+  console.log(`  ${name} reads "${entry?.text}"`);
 }
-await Promise.all(cluster.map((member) => member.close()));
+
+await cluster.close();

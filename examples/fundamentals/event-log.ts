@@ -5,8 +5,8 @@ const sink = (event: LoggedEvent) => events.push(event);
 const shop = new EventRecorder({ process: 'shop', sink });
 const stock = new EventRecorder({ process: 'stock', sink });
 
-shop.local('take order');
-const request = shop.send('ask for item');
+shop.local('take order', { data: { order: 17 } });
+const request = shop.send('ask for item', { data: { item: 'clogs' } });
 stock.local('count shelves');
 const reservation = stock.receive(request.clock, 'reserve item');
 shop.local('email customer');
@@ -14,8 +14,16 @@ const response = stock.send('confirm');
 shop.receive(response.clock, 'ship order');
 
 const log = EventLog.from(events);
-const describe = (ranges: EventRanges) => [...ranges.events()].map((id) => log.event(id).text).join(', ');
-console.log(`event:      ${reservation.text} ${reservation.clock}`);
-console.log(`past:       ${describe(log.past(reservation))}`);
-console.log(`concurrent: ${describe(log.concurrent(reservation))}`);
-console.log(`future:     ${describe(log.future(reservation))}`);
+
+function print(title: string, found: EventRanges) {
+  console.log(title);
+  for (const id of found.events()) {
+    const { process, text, data } = log.event(id);
+    console.log(`  ${process}: ${text}`);
+    if (data !== undefined) console.log(`    ${JSON.stringify(data)}`);
+  }
+}
+
+print('before the reservation', log.past(reservation));
+print('concurrent with it', log.concurrent(reservation));
+print('after it', log.future(reservation));

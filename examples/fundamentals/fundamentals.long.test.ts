@@ -20,9 +20,8 @@ describe('docs/FUNDAMENTALS.md', () => {
     expect(files).toHaveLength(7);
   });
 
-  test.each(samples)('shows the source of $name, in at most 25 lines with public imports', ({ name, source }) => {
+  test.each(samples)('shows the source of $name, which has only public imports', ({ name, source }) => {
     expect(source).toBe(read(`${name}.ts`));
-    expect(source.trimEnd().split('\n').length).toBeLessThanOrEqual(25);
     expect(source.match(/ from '(?!@polder\/|node:).*/g)).toBeNull();
   });
 

@@ -3,7 +3,12 @@ import { VirtualPlatform } from '@polder/resilience/testing';
 
 const clock = new VirtualPlatform(7); // Virtual time and seeded jitter. In a service, omit the option `runtime`.
 
-for (const jitter of ['none', 'full', 'full'] as const) {
+async function flakyService({ attempt }: { attempt: number }) {
+  if (attempt < 5) throw new Error('HTTP 503');
+  return `attempt ${attempt} succeeds`;
+}
+
+async function callWithRetries(jitter: 'none' | 'full') {
   const delays: number[] = [];
   const policy = retry({
     maxRetries: 5,
@@ -13,10 +18,12 @@ for (const jitter of ['none', 'full', 'full'] as const) {
     onRetry: ({ delayMs }) => delays.push(Math.round(delayMs)),
     runtime: clock.runtime,
   });
-  const result = policy.run(async ({ attempt }) => {
-    if (attempt < 5) throw new Error('HTTP 503');
-    return `attempt ${attempt} succeeds`;
-  });
+  const call = policy.run(flakyService);
   await clock.advance(60_000);
-  console.log(`jitter ${jitter}: ${await result} after delays of ${delays.join(', ')} ms`);
+  const result = await call;
+  console.log(`jitter ${jitter}: ${result} after delays of ${delays.join(', ')} ms`);
 }
+
+await callWithRetries('none');
+await callWithRetries('full');
+await callWithRetries('full');

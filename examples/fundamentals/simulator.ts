@@ -1,23 +1,29 @@
-import { cluster, seconds } from '@polder/core/simulation';
+import { cluster } from '@polder/core/simulation';
 
 const simulation = cluster(5, { seed: 1 });
 
-function runAndReport(event: string) {
-  simulation.run(seconds(5)); // Throws if any step violates one of Raft's invariants.
-  const states = simulation.status().map((status) => (status ? `${status.role}@${status.term}` : 'down'));
-  console.log([event.padEnd(22), ...states.map((state) => state.padEnd(15))].join('').trimEnd());
+function runAndWrite(event: string) {
+  simulation.run('5s'); // Throws if any step violates one of Raft's invariants.
+  const leader = simulation.leader();
+  const { revision } = simulation.put(leader, 'last event', event);
+  console.log(`${event}: member ${leader} appends revision ${revision}`);
+
+  const roles = simulation.status().map((status) => status?.role ?? 'down');
+  console.log(`  ${roles.join(', ')}`);
 }
 
-runAndReport('start');
-for (let round = 0; round < 2; round++) {
-  const [left, right] = simulation.partitionRandomly();
-  runAndReport(`partition ${left.join('')} | ${right.join('')}`);
-  simulation.heal();
-  runAndReport('heal');
-}
+runAndWrite('start');
 
-const leader = simulation.leader();
-simulation.crash(leader);
-runAndReport(`crash ${leader}`);
-simulation.restart(leader);
-runAndReport(`restart ${leader}`);
+const [left, right] = simulation.partitionRandomly();
+runAndWrite(`partition ${left} | ${right}`);
+
+simulation.heal();
+runAndWrite('heal');
+
+const victim = simulation.leader();
+simulation.crash(victim);
+runAndWrite(`crash ${victim}`);
+
+simulation.restart(victim);
+const { entry } = simulation.get(victim, 'last event');
+console.log(`member ${victim} restarts, and reads "${entry?.text}"`);
