@@ -32,6 +32,10 @@ const URL_SUFFIX = /(?:URL|URI|DSN|CONNECTION_STRING)$/;
  * The minimum length of a value to redact. Shorter values, such as `true` or a port, also appear in output by chance.
  */
 const MIN_SECRET_LENGTH = 6;
+const CREDENTIAL_NAME = /KEY|TOKEN|SECRET|PASS|PWD|CREDENTIAL|HOOK/i;
+const URL_WITH_CREDENTIALS = /:\/\/.*[@?]/;
+/** A value such as `password` appears in paths by chance. */
+const PLAIN_WORD = /^[a-z]{1,8}$/;
 /** This value is long enough for libraries that require a secret of 32 characters. */
 const PLACEHOLDER_SECRET = 'a-secret-that-is-only-for-the-simulator';
 
@@ -60,16 +64,26 @@ export function buildEnvironment(project: Project, servers: Servers, scriptVaria
   return { files, fileVariables, overrides };
 }
 
-/**
- * Removes the private values of `.env` from the service's output. The output may be quoted in the scenario, which goes
- * into version control.
- */
+/** Removes the private values of `.env` from the service's output before it is printed. */
 export function redact(project: Project, text: string): string {
+  return readPrivateVariables(project).reduce((redactedText, [, value]) => redactedText.replaceAll(value, '***'), text);
+}
+
+/** Returns the keys, tokens and passwords of `.env`, which a service may build into its paths and schemas. */
+export function readCredentials(project: Project): Variables {
+  const credentials = readPrivateVariables(project).filter(
+    ([name, value]) => (CREDENTIAL_NAME.test(name) || URL_WITH_CREDENTIALS.test(value)) && !PLAIN_WORD.test(value),
+  );
+  return Object.fromEntries(credentials);
+}
+
+/** Returns the variables of `.env` whose values the example lacks. Longest first, because one may contain another. */
+function readPrivateVariables(project: Project): [name: string, value: string][] {
   const exampleFile = findExampleEnvFile(project);
   const exampleValues = Object.values(exampleFile === undefined ? {} : readVariables(project, exampleFile));
-  const values = Object.values(project.has('.env') ? readVariables(project, '.env') : {});
-  const secrets = values.filter((value) => value.length >= MIN_SECRET_LENGTH && !exampleValues.includes(value));
-  return secrets.reduce((redactedText, secret) => redactedText.replaceAll(secret, '***'), text);
+  return Object.entries(project.has('.env') ? readVariables(project, '.env') : {})
+    .filter(([, value]) => value.length >= MIN_SECRET_LENGTH && !exampleValues.includes(value))
+    .sort(([, a], [, b]) => b.length - a.length);
 }
 
 /** Returns the variables of the project's example file, or else of its `.env`. */

@@ -51,11 +51,12 @@ test('discovers the port of a node:http server, and keeps only the paths that it
         res.writeHead(404).end('No ' + req.url);
       }).listen(http);`,
   });
-  const { port, routes, text } = await runInit(folder);
+  const { port, routes, text, todo } = await runInit(folder);
   expect(port).toBe(9173);
   expect(routes).toEqual(expect.arrayContaining(['200 POST /count {"amount":1}', '200 GET /health']));
   expect(text).not.toContain('/var/log');
-  expect(text).toMatch(/\/\/ \{ method: 'GET', path: '\/crash' \}.*boom/);
+  expect(text).toMatch(/\/\/ \{ method: 'GET', path: '\/crash' \}, \/\/ No response\n/);
+  expect(todo.join()).toMatch(/GET \/crash: .*boom/);
   expect(await findSuccessfulRoutes(folder)).toEqual(['GET /health', 'POST /count']);
 });
 
@@ -131,14 +132,14 @@ test('runs an existing setup module, logs in by cookie, and shows the error logg
       app.get('/mail', (req, res) => console.error(new Error('No mail server')) ?? res.sendStatus(500));
       app.listen(3000);`,
   });
-  const { routes, text } = await runInit(folder);
+  const { routes, todo } = await runInit(folder);
   expect(routes).toEqual([
     '201 POST /votes {"stars":1}',
     '200 GET /me',
     '500 GET /mail',
     '500 POST /votes {"stars":"stars{n}"}',
   ]);
-  expect(text).toContain('500 Error: No mail server');
+  expect(todo.join()).toContain('500 Error: No mail server');
   expect(await findSuccessfulRoutes(folder)).toEqual(['GET /me', 'POST /votes']);
 });
 
@@ -160,4 +161,19 @@ test('never overwrites a file, and writes nothing after Ctrl-C or if no service 
   expect(existsSync(join(folder, 'polder.scenario.mjs'))).toBe(false);
   await expect(runInit(folder, { init: 'a b.js', scenario: 'mine.mjs' })).rejects.toThrow('already exists');
   expect(readFileSync(join(folder, 'mine.mjs'), 'utf8')).toBe('mine');
+});
+
+test('writes neither the text of a response nor a credential into the scenario', async () => {
+  const folder = createService({
+    'package.json': { scripts: { start: 'node --env-file=.env server.js' }, dependencies: { express: '*' } },
+    '.env': 'LOGIN=shopuser\nSEARCH=https://shopuser:madeUpWord@search.invalid\nBOT_TOKEN=madeUpToken',
+    'server.js': `require('express')()
+      .get('/find', (req, res) => res.status(502).send('cannot reach ' + process.env.SEARCH))
+      .post('/hook/' + process.env.BOT_TOKEN, (req, res) => res.end())
+      .listen(3000);`,
+  });
+  const { text, todo } = await runInit(folder);
+  expect(text).not.toMatch(/madeUp|cannot reach/);
+  expect(todo.join()).toContain('GET /find: 502 cannot reach ***');
+  expect(await findSuccessfulRoutes(folder)).toEqual(['POST /hook/madeUpToken']);
 });

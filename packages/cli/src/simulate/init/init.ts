@@ -8,6 +8,7 @@ import { polderCommand, shellQuote } from '../../shell-command.ts';
 import type { Terminal } from '../../terminal.ts';
 import { type Databases, findDatabases } from './databases.ts';
 import { type Discovery, discover } from './discovery.ts';
+import { readCredentials } from './environment.ts';
 import { type Exploration, isSuccess, type TriedRoute } from './explorer.ts';
 import { toLiteral } from './literal.ts';
 import { Project } from './project.ts';
@@ -70,7 +71,8 @@ export async function init(
     throw signal.aborted ? new CommandError(ExitCode.unknown, 'Interrupted. No file was written.', { cause }) : cause;
   }
   const exploration = discovery.exploration ?? guessExploration(discovery);
-  writeFileSync(path, generateScenario({ ...discovery, databases, exploration, setupFile }, toUrlLiteral));
+  const credentials = readCredentials(project);
+  writeFileSync(path, generateScenario({ ...discovery, credentials, databases, exploration, setupFile }, toUrlLiteral));
   const missingPackages = isInstalled('@polder/testing', path) ? [] : ['@polder/testing'];
   const todo = [
     ...listTodo(discovery),
@@ -151,7 +153,7 @@ function listTodo({ exploration, failure, output, environment }: Discovery): str
   const groups = [
     [
       routes.filter(isBroken),
-      'These routes failed with no faults injected: a bug, or a missing table, variable or host (see the scenario)',
+      'These routes failed with no faults injected: a bug, or a missing table, variable or host',
     ],
     [routes.filter(isDenied), login === null ? 'Add credentials in `send` for' : 'The account has no access to'],
     [
@@ -159,7 +161,13 @@ function listTodo({ exploration, failure, output, environment }: Discovery): str
       'Correct the body or the parameters of',
     ],
   ] as const;
-  return groups.flatMap(([group, advice]) => (group.length === 0 ? [] : [`${advice}: ${formatRoutes(group)}.`]));
+  return groups.flatMap(([group, advice]) =>
+    group.length === 0 ? [] : [`${advice}:${group.map(formatFailure).join('')}`],
+  );
+}
+
+function formatFailure({ method, path, status, detail }: TriedRoute): string {
+  return `\n      ${method} ${path}: ${status ?? 'no response:'} ${detail}`.trimEnd();
 }
 
 function formatRoutes(routes: readonly TriedRoute[]): string {

@@ -1,14 +1,16 @@
 /** Generates the source code of a starter scenario. */
 import { type Databases, DOWN_SECTION } from './databases.ts';
-import type { Environment } from './environment.ts';
+import type { Environment, Variables } from './environment.ts';
 import { type Exploration, isSuccess, type LoginFlow, type TriedRoute } from './explorer.ts';
-import { toLiteral, toLiteralField } from './literal.ts';
+import { type Substitutions, toLiteral, toLiteralField } from './literal.ts';
 import type { Route } from './routes.ts';
 import type { StartCommand } from './start.ts';
 
 export interface ScenarioPlan {
   readonly startCommand: StartCommand;
   readonly environment: Environment;
+  /** Variables of `.env` that the scenario must refer to by name. */
+  readonly credentials: Variables;
   readonly databases: Databases;
   readonly exploration: Exploration;
   /** The module that runs the database migrations, or null. Like all paths in a plan, it is relative to the project. */
@@ -28,27 +30,32 @@ export function generateScenario(plan: ScenarioPlan, toUrlLiteral: (path: string
   const { databases, environment, exploration } = plan;
   const importNames = ['check', 'crash', 'directWorkload', 'disk', 'pause', 'program', 'scenario', 'seconds', 'swarm'];
   const servers = (['postgres', 'redis'] as const).filter((name) => databases[name]);
-  const readsFiles = databases.sqlFiles !== null || environment.files.length > 0;
+  const substitutions = findSubstitutions(plan);
+  const readsDotEnv = environment.files.includes('.env') || substitutions.length > 0;
+  const parsesEnv = readsDotEnv || environment.files.length > 0;
+  const readsFiles = databases.sqlFiles !== null || parsesEnv;
   const hasGlob = databases.sqlFiles?.glob.includes('*') === true;
   const imports = [
-    readsFiles && `import { ${hasGlob ? 'globSync, ' : ''}readFileSync } from 'node:fs';`,
+    readsFiles &&
+      `import { ${readsDotEnv ? 'existsSync, ' : ''}${hasGlob ? 'globSync, ' : ''}readFileSync } from 'node:fs';`,
     hasGlob && "import { fileURLToPath } from 'node:url';",
-    environment.files.length > 0 && "import { parseEnv } from 'node:util';",
+    parsesEnv && "import { parseEnv } from 'node:util';",
     `import { ${[...importNames, ...servers].sort().join(', ')} } from '@polder/testing';`,
   ];
   return `${joinLines(imports)}
 
-${generateRoutes(exploration.routes)}
-
 ${joinLines([
   readsFiles && `const root = new URL(${toUrlLiteral('')}, import.meta.url);`,
   readsFiles && "const read = (file) => readFileSync(new URL(file, root), 'utf8');",
+  readsDotEnv && "const dotEnv = existsSync(new URL('.env', root)) ? parseEnv(read('.env')) : {};",
   generateSchema(databases),
   readsFiles && '',
+  generateRoutes(exploration.routes, substitutions),
+  '',
   generateProgram(plan, toUrlLiteral),
 ])}
 
-${generateHttpHelpers(exploration)}
+${generateHttpHelpers(exploration, substitutions)}
 
 const requests = directWorkload('requests', 'none', ({ draw, fresh, known }) => {
   const { method, path, body = null } = routes[draw(routes.length)];
@@ -74,22 +81,38 @@ export default scenario({ replicas, faultPhaseUs: seconds(${1 + Math.floor(explo
 `;
 }
 
+/** Returns references to the credentials that occur in requests, such as the token in a webhook's path. */
+function findSubstitutions({ credentials, exploration }: ScenarioPlan): Substitutions {
+  const requests = JSON.stringify(exploration);
+  return Object.entries(credentials)
+    .flatMap(([name, value]): Substitutions => {
+      const reference = `dotEnv[${toLiteral(name)}]`;
+      const queryValue = String(new URLSearchParams({ '': value })).slice(1);
+      return [
+        [value, reference],
+        [queryValue, `encodeURIComponent(${reference})`],
+      ];
+    })
+    .filter(([text]) => requests.includes(JSON.stringify(text).slice(1, -1)));
+}
+
 function joinLines(lines: readonly (string | false)[]): string {
   return lines.filter((line) => line !== false).join('\n');
 }
 
-function generateRoute({ method, path, body }: Route): string {
-  return toLiteral({ method, path, ...(body !== undefined && { body }) });
+function generateRoute({ method, path, body }: Route, substitutions: Substitutions): string {
+  return toLiteral({ method, path, ...(body !== undefined && { body }) }, substitutions);
 }
 
-function generateRoutes(routes: readonly TriedRoute[]): string {
+function generateRoutes(routes: readonly TriedRoute[], substitutions: Substitutions): string {
   const areAllBroken = routes.every(isBroken);
   const lines = routes.map((route) => {
-    const trailingComment = isSuccess(route) ? '' : ` // ${route.status ?? 'No response:'} ${route.detail}`.trimEnd();
-    return `  ${isBroken(route) && !areAllBroken ? '// ' : ''}${generateRoute(route)},${trailingComment}`;
+    // The text of a response may contain secrets, and the scenario goes into version control.
+    const trailingComment = isSuccess(route) ? '' : ` // ${route.status ?? 'No response'}`;
+    return `  ${isBroken(route) && !areAllBroken ? '// ' : ''}${generateRoute(route, substitutions)},${trailingComment}`;
   });
   return `// The requests that clients send. {n} becomes a unique number. A parameter such as :id comes from the parent path's latest response,
-// or else is 1, 2 or 3. A comment shows the response to a trial request that did not succeed.
+// or else is 1, 2 or 3. A comment shows the status of a trial request that did not succeed.
 const routes = [
 ${lines.join('\n')}
 ];`;
@@ -118,7 +141,7 @@ function generateProgram(
     ...(databases.redis ? ['redis: redis({ reliable: true })'] : []),
   ];
   const variables = [
-    ...environment.files.map((file) => `...parseEnv(read(${toLiteral(file)}))`),
+    ...environment.files.map((file) => (file === '.env' ? '...dotEnv' : `...parseEnv(read(${toLiteral(file)}))`)),
     ...Object.entries(environment.overrides).map(([name, value]) => toLiteralField(name, value)),
   ];
   const sessionArgument = exploration.login === null ? '' : ', await session(fetch)';
@@ -140,16 +163,18 @@ function generateProgram(
   ]);
 }
 
-function generateHttpHelpers({ port, login }: Exploration): string {
+function generateHttpHelpers({ port, login }: Exploration, substitutions: Substitutions): string {
   return `const withNumber = (body, n) => JSON.parse(JSON.stringify(body).replaceAll('{n}', n));
 
 function send(fetch, { method, path, body }, headers = {}) {
   const json = body === null ? {} : { headers: { ...headers, 'content-type': 'application/json' }, body: JSON.stringify(body) };
   return fetch(\`http://localhost:${port}\${path}\`, { method, headers, redirect: 'manual', ...json });
-}${login === null ? '' : `\n\n${generateLogin(login)}`}`;
+}${login === null ? '' : `\n\n${generateLogin(login, substitutions)}`}`;
 }
 
-function generateLogin({ signUpRoute, loginRoute, token }: LoginFlow): string {
+function generateLogin({ signUpRoute, loginRoute, token }: LoginFlow, substitutions: Substitutions): string {
+  const toArguments = ({ path, body }: Route): string =>
+    `${toLiteral(path, substitutions)}, ${toLiteral(body ?? {}, substitutions)}`;
   const tokenAccessor = token?.path
     .map((name) => (/^[a-z_]\w*$/i.test(name) ? `.${name}` : `[${toLiteral(name)}]`))
     .join('');
@@ -161,8 +186,8 @@ function generateLogin({ signUpRoute, loginRoute, token }: LoginFlow): string {
   // The account is new each time, because clients may have changed or deleted the previous one.
   const n = Date.now() % 1e8;
   const post = (path, body) => send(fetch, { method: 'POST', path, body: withNumber(body, n) });
-  await (await post(${toLiteral(signUpRoute.path)}, ${toLiteral(signUpRoute.body ?? {})})).text();
-  const response = await post(${toLiteral(loginRoute.path)}, ${toLiteral(loginRoute.body ?? {})});
+  await (await post(${toArguments(signUpRoute)})).text();
+  const response = await post(${toArguments(loginRoute)});
   if (response.status >= 400) throw new Error(\`The login was answered with \${response.status}\`);
   return ${headers};
 }
