@@ -40,28 +40,33 @@ const PLAIN_WORD = /^[a-z]{1,8}$/;
 const PLACEHOLDER_SECRET = 'a-secret-that-is-only-for-the-simulator';
 
 /**
- * Returns the variables of the project's example env file, with database addresses pointing at the simulated servers.
+ * Returns the variables of the project's env files, with database addresses pointing at the simulated servers.
  */
 export function buildEnvironment(project: Project, servers: Servers, scriptVariables: Variables): Environment {
   const exampleFile = findExampleEnvFile(project);
   const isLoadedByNode = Object.values(project.scripts).some((script) => /--env-file\S*[= ]\.env(?:\s|$)/.test(script));
   const exampleVariables = exampleFile === undefined ? {} : readVariables(project, exampleFile);
   const dotEnvVariables = project.has('.env') ? readVariables(project, '.env') : {};
-  const dotEnvFillsBlanks = Object.keys(dotEnvVariables).some(
-    (name) => exampleVariables[name] === '' && dotEnvVariables[name] !== '' && !isSecret(name),
+  const build = (files: readonly string[], fileVariables: Variables): Environment => {
+    // The service may load `.env` itself, so the addresses in that file also need overrides.
+    const allVariables = { ...dotEnvVariables, ...fileVariables, ...scriptVariables };
+    const overrides = { ...scriptVariables };
+    for (const [name, value] of Object.entries(allVariables)) {
+      const isEmptySecret = value === '' && isSecret(name);
+      const replacement = isEmptySecret ? PLACEHOLDER_SECRET : toSimulatedAddress(name, value, servers);
+      if (replacement !== null && replacement !== fileVariables[name]) overrides[name] = replacement;
+    }
+    return { files, fileVariables, overrides };
+  };
+  const fromExample = build(exampleFile === undefined ? [] : [exampleFile], exampleVariables);
+  // Loaders such as dotenv keep a variable that is already set, so the example's value would hide that of `.env`.
+  const needsDotEnv = Object.entries(dotEnvVariables).some(
+    ([name, value]) =>
+      (isLoadedByNode || name in exampleVariables) &&
+      value !== exampleVariables[name] &&
+      !(name in fromExample.overrides),
   );
-  const needsDotEnv = exampleFile === undefined ? isLoadedByNode && project.has('.env') : dotEnvFillsBlanks;
-  const files = [...(exampleFile === undefined ? [] : [exampleFile]), ...(needsDotEnv ? ['.env'] : [])];
-  const fileVariables = { ...exampleVariables, ...(needsDotEnv && dotEnvVariables) };
-  // The service may load `.env` itself, so the addresses in that file also need overrides.
-  const allVariables = { ...dotEnvVariables, ...fileVariables, ...scriptVariables };
-  const overrides = { ...scriptVariables };
-  for (const [name, value] of Object.entries(allVariables)) {
-    const isEmptySecret = value === '' && isSecret(name);
-    const replacement = isEmptySecret ? PLACEHOLDER_SECRET : toSimulatedAddress(name, value, servers);
-    if (replacement !== null && replacement !== fileVariables[name]) overrides[name] = replacement;
-  }
-  return { files, fileVariables, overrides };
+  return needsDotEnv ? build([...fromExample.files, '.env'], { ...exampleVariables, ...dotEnvVariables }) : fromExample;
 }
 
 /** Removes the private values of `.env` from the service's output before it is printed. */

@@ -109,3 +109,16 @@ test('builds requests from an OpenAPI document, even with a recursive schema', (
     { method: 'PUT', path: '/v1/items/:item_id', body },
   ]);
 });
+
+test.each([
+  ['node server.js', 'STORAGE=choose-one'],
+  ['node --env-file=.env server.js', 'STORAGE=choose-one'],
+  ['node --env-file=.env server.js', 'OTHER=1'],
+])('prefers .env if the script is "%s" and the example has %s', (start, example) => {
+  const project = createProject({
+    'package.json': { scripts: { start } },
+    '.env.example': example,
+    '.env': 'STORAGE=memory',
+  });
+  expect(buildEnvironment(project, BOTH_DATABASES, {}).fileVariables['STORAGE']).toBe('memory');
+});
