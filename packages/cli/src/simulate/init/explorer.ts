@@ -228,7 +228,7 @@ export class Explorer {
       for (const loginCandidate of loginRoutes) {
         const triedLogin = await this.#tryRoute(loginCandidate);
         // A service may read the credentials only after it has accepted the other fields.
-        for (const body of [triedLogin.body, { ...pickCredentials(signUpRoute.body), ...Object(triedLogin.body) }]) {
+        for (const body of [triedLogin.body, addCredentials(triedLogin.body, pickCredentials(signUpRoute.body))]) {
           const loginRoute = { ...triedLogin, body };
           const reply = await this.#send(withAccount(loginRoute));
           const token = isSuccess(reply) ? await this.#startSession(reply, routes) : undefined;
@@ -344,11 +344,29 @@ function withAccount({ method, path, body = {} }: Route): Route {
 function withPassword(route: Route): Route {
   const lacksPassword =
     Object.keys(pickCredentials(route.body)).length > 0 && !/password/i.test(JSON.stringify(route.body));
-  return lacksPassword ? { ...route, body: { ...Object(route.body), password: exampleByName('password') } } : route;
+  return lacksPassword
+    ? { ...route, body: addCredentials(route.body, { password: exampleByName('password') }) }
+    : route;
+}
+
+/** Returns the outermost object with a credential, such as `user` in `{ user: { email } }`. */
+function findAccountFields(body: unknown): Fields | undefined {
+  if (typeof body !== 'object' || body === null) return undefined;
+  return Object.keys(body).some(isCredential)
+    ? (body as Fields)
+    : Object.values(body).map(findAccountFields).find(Boolean);
 }
 
 function pickCredentials(body: unknown): Fields {
-  return Object.fromEntries(Object.entries(Object(body)).filter(([name]) => isCredential(name)));
+  return Object.fromEntries(Object.entries(findAccountFields(body) ?? {}).filter(([name]) => isCredential(name)));
+}
+
+/** Returns a copy of the body, with the missing credentials next to those that it has. */
+function addCredentials(body: unknown, credentials: Fields): Fields {
+  const copy: Fields = structuredClone(Object(body));
+  const account = findAccountFields(copy) ?? copy;
+  for (const [name, value] of Object.entries(credentials)) account[name] ??= value;
+  return copy;
 }
 
 function findToken(value: unknown, path: readonly string[]): { path: readonly string[]; value: string } | null {

@@ -177,3 +177,18 @@ test('writes neither the text of a response nor a credential into the scenario',
   expect(todo.join()).toContain('GET /find: 502 cannot reach ***');
   expect(await findSuccessfulRoutes(folder)).toEqual(['POST /hook/madeUpToken']);
 });
+
+test('finds the prefix of an undeclared Express, and logs in with nested credentials', async () => {
+  const folder = createService({
+    'routes.js': `const { Router } = require('express');
+      const passwords = new Map();
+      const users = Router()
+        .post('/users', ({ body: { user } }, res) => res.json(passwords.set(user.email, user.password).size))
+        .post('/login', ({ body: { user } }, res) =>
+          passwords.has(user.email) && passwords.get(user.email) === user.password ? res.json({ token: 't' }) : res.sendStatus(401))
+        .get('/me', (req, res) => res.sendStatus(req.headers.authorization ? 200 : 401));
+      module.exports = Router().use('/api', Router().use(users));`,
+    'server.js': "const express = require('express'); express().use(express.json(), require('./routes')).listen(3000);",
+  });
+  expect((await runInit(folder)).routes).toEqual(['200 GET /api/me']);
+});

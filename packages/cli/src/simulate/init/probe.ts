@@ -70,8 +70,11 @@ export async function probe(project: Project, request: ProbeRequest, signal: Abo
  * instruments them.
  */
 function generateAgentEntry(project: Project): string {
-  const resolveIfInstalled = (name: string, ...dependents: string[]): string | null =>
-    project.dependsOn(name.replace(/\/.*/, ''), ...dependents) ? project.resolvePackage(name, dependents) : null;
+  const resolveIfInstalled = (name: string, ...dependents: string[]): string | null => {
+    const path = project.resolvePackage(name, dependents);
+    const packages = [name.replace(/\/.*/, ''), ...dependents];
+    return path !== null && (project.dependsOn(...packages) || project.imports(...packages)) ? path : null;
+  };
   const express = resolveIfInstalled('express', '@nestjs/platform-express', '@feathersjs/express');
   const koa = resolveIfInstalled('koa', '@feathersjs/koa');
   const hono = resolveIfInstalled('hono/router/smart-router');

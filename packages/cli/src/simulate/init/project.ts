@@ -1,5 +1,5 @@
 /** Inspects the project folder of a user's service: its package.json and its files. */
-import { existsSync, readdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, relative, resolve, sep } from 'node:path';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
@@ -9,6 +9,7 @@ const EXTENSIONS = ['', '.js', '.mjs', '.cjs', '.ts', '.mts', '.cts'];
 const OUTPUT_FOLDERS = ['dist', 'build', 'out', 'lib'];
 /** Folders to skip. Any migrations or API descriptions there are either copies or unrelated to the service. */
 const SKIPPED_FOLDERS = /^(?:\..*|node_modules|dist|build|out|coverage|tests?|__tests__|fixtures)$/;
+const IMPORT = /\b(?:from|require\(|import\()\s*['"]([\w@/-]+)['"]/g;
 const MAX_DEPTH = 6;
 
 /** A service's project folder. All paths are relative to it, with forward slashes. */
@@ -38,6 +39,16 @@ export class Project {
 
   dependsOn(...names: readonly string[]): boolean {
     return names.some((name) => this.#dependencies.has(name));
+  }
+
+  /** Whether a source file imports one of these packages. In a workspace, another package.json may declare it. */
+  imports(...names: readonly string[]): boolean {
+    return this.files
+      .filter((file) => /\.[cm]?[jt]s$/.test(file) && this.has(file))
+      .some((file) => {
+        const code = readFileSync(resolve(this.folder, file), 'utf8');
+        return [...code.matchAll(IMPORT)].some(([, name = '']) => names.includes(name));
+      });
   }
 
   has(path: string): boolean {
