@@ -161,9 +161,13 @@ function listTodo({ exploration, failure, output, environment }: Discovery): str
       'Correct the body or the parameters of',
     ],
   ] as const;
-  return groups.flatMap(([group, advice]) =>
+  const todo = groups.flatMap(([group, advice]) =>
     group.length === 0 ? [] : [`${advice}:${group.map(formatFailure).join('')}`],
   );
+  const writes = routes.filter(({ method }) => method !== 'GET');
+  if (writes.length > 0 && !writes.some(isSuccess))
+    todo.push('No write succeeded. Until one does, a search tests only reads.');
+  return todo;
 }
 
 function formatFailure({ method, path, status, detail }: TriedRoute): string {

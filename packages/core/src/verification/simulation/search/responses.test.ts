@@ -14,3 +14,11 @@ it('warns only if all responses were errors', () => {
   ]);
   expect([getResponseWarnings({}), getResponseWarnings({ 'GET /a': { 302: 1, 404: 3 } })]).toEqual([[], []]);
 });
+
+it('warns if no write succeeded, even after a successful login', () => {
+  const failed = { 'GET /a': { 200: 3 }, 'POST /a': { 422: 3 } };
+  const loggedIn = { ...failed, 'POST /users': { 201: 1 }, 'POST /login': { 200: 1 } };
+  expect(getResponseWarnings(failed)[0]).toContain('No write succeeded: every response to POST /a had the status 422.');
+  expect(getResponseWarnings(loggedIn)[0]).toContain('No write succeeded except POST /users and POST /login:');
+  expect(getResponseWarnings({ ...failed, 'POST /users': { 201: 1 } })).toEqual([]);
+});
