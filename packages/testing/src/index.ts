@@ -8,6 +8,7 @@ export { type Finding, type InvestigateOptions, investigate } from './runner/fin
 export { type PlayOptions, play, record, replay, run, shrink } from './runner/run.ts';
 export { type SimulateBodyOptions, type SimulateOptions, simulate } from './runner/simulate.ts';
 export { narrateRun, type RunStory, type Told } from './runner/story.ts';
+export { stopFaults } from './runner/test-body/fault-injector.ts';
 export type { DrivenSimulation } from './runtime/drive.ts';
 export type { Host, Program, ProgramsOptions, States } from './runtime/host.ts';
 export type { ProgramStatus } from './runtime/incarnation.ts';

@@ -149,7 +149,7 @@ export async function programWithHarness<State>(
       applications.reduce<string | null>((found, { locateError }) => found ?? locateError(error), null),
     hostname: (member) => (member > members ? Object.keys(hosts)[member - members - 1] : options.hostname?.(member)),
     readable: getFirstLine,
-    start: (host) => startMember(host, memberSpecs[host.member - 1] as MemberSpec, names, options),
+    start: (host) => startMember(host, memberSpecs[host.member - 1] as MemberSpec, names, options, harness),
   });
 }
 
@@ -189,6 +189,7 @@ function startMember<State>(
   spec: MemberSpec,
   names: HostNames,
   options: ProgramOptions<State>,
+  harness: Harness,
 ): Program {
   const { member } = simulatorHost;
   // The simulator fires timers inside a microtask, so defer each timer with `nextTick`. This preserves Node's order
@@ -197,7 +198,7 @@ function startMember<State>(
     ...simulatorHost,
     setTimer: (afterUs, callback) => simulatorHost.setTimer(afterUs, () => nextTick(callback)),
   };
-  const network = new Network(host, names);
+  const network = new Network(host, names, (connection) => harness.onResponse?.(connection, host));
   const { polder, state } = createSimulatorGlobal(host);
   const env = { MEMBER: String(member), MEMBERS: String(options.members), ...spec.env() };
   const machine = new Machine({

@@ -108,6 +108,8 @@ export type ProgramAction<Data = string> =
       readonly code: number | null;
       readonly signal: string | null;
     }
+  /** An injected fault: a response from `peer` stays unread for `pauseUs`, or is lost if that is null. */
+  | { readonly type: 'responseFault'; readonly peer: string; readonly pauseUs: number | null }
   /** An uncaught error. */
   | { readonly type: 'throw'; readonly data: Data }
   /** A statement or command, with its outcome. `target` is its receiver, such as a database. */

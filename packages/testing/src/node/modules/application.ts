@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { argumentChecks, PolderError } from '@polder/core/base';
 import type { Host } from '../../runtime/host.ts';
 import { findPackageRoot, ProgramFiles } from '../files/program-files.ts';
+import type { Connection } from '../network/connection.ts';
 import type { Executable } from '../processes/machine.ts';
 import { STUBS } from '../stubs/stubs.ts';
 import { Loader, type LoaderOptions } from './loader.ts';
@@ -38,6 +39,8 @@ export interface Harness {
   readonly stubs: Readonly<Record<string, Stub>>;
   /** Called at each start. `load` runs the preloaded modules and the program. */
   readonly wrapLoad: (load: () => Promise<void>, loader: Loader, host: Host) => Promise<void>;
+  /** Called on any member when data arrives on a connection that the member has opened. */
+  readonly onResponse?: (connection: Connection, host: Host) => void;
 }
 
 export const NO_HARNESS: Harness = { stubs: {}, wrapLoad: (load) => load() };

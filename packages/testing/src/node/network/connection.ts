@@ -23,6 +23,8 @@ export interface Transport {
   send(peer: number, segment: Segment): void;
   nowUs(): number;
   setTimer(afterUs: number, callback: () => void): () => void;
+  /** Called when data has arrived at the end that opened the connection, before the socket reads it. */
+  onResponse(connection: Connection): void;
   /** Called when the connection is fully closed. */
   onClosed(connection: Connection): void;
 }
@@ -63,6 +65,7 @@ export class Connection {
   /** False while the socket applies backpressure. */
   isReading = true;
   readonly #transport: Transport;
+  readonly #isActiveOpen: boolean;
   #peerId: number;
   #nextSequence = 0;
   #unackedSegments: OutgoingSegment[] = [];
@@ -89,6 +92,7 @@ export class Connection {
   #finReceived = false;
   #finDelivered = false;
   #isDelivering = false;
+  #isStalled = false;
   #isClosed = false;
 
   /** `synPayload` is given for an active open. Without it, this is a passive open, which sends a SYN-ACK. */
@@ -98,6 +102,7 @@ export class Connection {
     this.local = local;
     this.remote = remote;
     this.#transport = transport;
+    this.#isActiveOpen = synPayload !== undefined;
     this.#peerId = peerId;
     if (synPayload === undefined) this.#expectedSequence = 1;
     this.#send(synPayload === undefined ? 'synAck' : 'syn', synPayload);
@@ -156,6 +161,24 @@ export class Connection {
     this.#enterClosed();
   }
 
+  /** A fault: the socket reads nothing for this long. The kernel still acknowledges what arrives. */
+  stall(durationUs: number): void {
+    this.#isStalled = true;
+    this.#transport.setTimer(durationUs, () => {
+      this.#isStalled = false;
+      this.#deliver();
+    });
+  }
+
+  /** A fault: unread data is lost, and both ends get `ECONNRESET`. */
+  abort(): void {
+    this.#receiveQueue = [];
+    this.#sendQueue = [];
+    this.#finReceived = false;
+    this.reset();
+    this.#fail(systemError('read', 'ECONNRESET'));
+  }
+
   onSegment(segment: Segment): void {
     if (segment.kind === 'reset') return this.#onReset();
     this.#peerId = segment.from;
@@ -164,6 +187,7 @@ export class Connection {
     this.#peerWindowEdge = Math.max(this.#peerWindowEdge, segment.windowEdge);
     this.#onAck(segment.cumulativeAck);
     const hasSequenceNumber = segment.kind === 'synAck' || segment.kind === 'data' || segment.kind === 'fin';
+    const unreadCount = this.#receiveQueue.length;
     if (hasSequenceNumber) this.#reassemble(segment);
     if (segment.kind === 'probe') this.#sendControl('window');
     // The callbacks below run application code, which may throw.
@@ -172,6 +196,7 @@ export class Connection {
         this.isEstablished = true;
         this.events?.onOpen();
       }
+      if (this.#isActiveOpen && this.#receiveQueue.length > unreadCount) this.#transport.onResponse(this);
       this.#deliver();
       this.#sendWithinWindow();
     } finally {
@@ -196,7 +221,7 @@ export class Connection {
 
   #deliver(): void {
     if (this.events === null && this.#receiveQueue.length > 0) return this.reset();
-    if (this.#isDelivering || !this.isEstablished) return;
+    if (this.#isDelivering || this.#isStalled || !this.isEstablished) return;
     this.#isDelivering = true;
     try {
       while (this.isReading && this.events !== null && this.#receiveQueue.length > 0) {

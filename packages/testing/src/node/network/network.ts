@@ -48,7 +48,7 @@ export class Network {
   readonly #listeners = new Set<Listener>();
   readonly #udpBindings = new Set<UdpBinding>();
 
-  constructor(host: Host, names: HostNames) {
+  constructor(host: Host, names: HostNames, onResponse: Transport['onResponse'] = () => {}) {
     this.hostNames = names;
     this.address = getMemberAddress(host.member);
     this.#host = host;
@@ -56,6 +56,7 @@ export class Network {
       send: (peer, segment) => this.#send(peer, segment),
       nowUs: () => this.#host.nowUs(),
       setTimer: (afterUs, callback) => this.#host.setTimer(afterUs, callback),
+      onResponse,
       onClosed: (connection) => {
         const key = toConnectionKey(connection.peer, connection.peerId);
         this.#connections.delete(connection.id);

@@ -1,17 +1,24 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { spawnSync } from 'node:child_process';
+import { readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { seconds, simulate } from '@polder/testing';
-import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { redis, seconds, simulate } from '@polder/testing';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+
+async function createProject(): Promise<string> {
+  const folder = temporaryDirectory();
+  await symlink(join(import.meta.dirname, '../../../../../node_modules'), join(folder, 'node_modules'));
+  return folder;
+}
 
 /**
  * Writes `source` to a `node:test` file, and simulates the test named `fullName` in that file. Returns the error, or
  * "passed". The empty function passed to `simulate` below is a placeholder: the real test body is in `source`.
  */
 async function simulateTestFile(source: string, options: object = {}, fullName = 'it'): Promise<string> {
-  const out = temporaryDirectory();
+  const out = await createProject();
   const filePath = join(out, 'own.test.mjs');
-  const imports = `import assert from 'node:assert/strict'; import test, * as runner from 'node:test'; import { simulate, postgres } from '@polder/testing';`;
+  const imports = `import assert from 'node:assert/strict'; import test, * as runner from 'node:test'; import { simulate, postgres, stopFaults } from '@polder/testing';`;
   await writeFile(filePath, `${imports} import { readFile, writeFile } from 'node:fs/promises';\n${source}`);
   const errorSpy = vi.spyOn(console, 'error').mockImplementation(() => {});
   const outcome = simulate(() => {}, { out, seeds: 5, ...options })({ name: 'it', fullName, filePath });
@@ -119,7 +126,9 @@ test('host programs finish starting before the body runs', async () => {
 });
 
 test('simulate(body) fails if its options are invalid or it is called outside a test', async () => {
-  expect(() => simulate(() => {}, { faults: [] } as never)).toThrow('no option "faults"');
+  expect(() => simulate(() => {}, { members: 2 } as never)).toThrow('no option "members"');
+  expect(() => simulate(() => {}, { faults: ['crash'] } as never)).toThrow("`faults` is [ 'crash' ]");
+  expect(() => simulate(() => {}, { fixture: {} } as never)).toThrow('`fixture` has the type object');
   expect(() => simulate(() => {}, { timeoutUs: 0 })).toThrow('`timeoutUs` is 0');
   await expect(simulate(() => {})()).rejects.toMatchObject({ code: 'InvalidOptions' });
 });
@@ -157,4 +166,103 @@ test('a simulated test does not see singletons that the real process has put on 
     1,
   ]);
   vi.unstubAllGlobals();
+});
+
+function captureWarnings(): unknown[][] {
+  const spy = vi.spyOn(console, 'warn').mockImplementation(() => {});
+  onTestFinished(() => spy.mockRestore());
+  return spy.mock.calls;
+}
+
+describe('fixtures and hooks', () => {
+  let fixtureCalls = 0;
+  test(
+    'a fixture runs before the body',
+    simulate(() => expect(fixtureCalls).toBe(1), { seeds: 2, fixture: () => fixtureCalls++ }),
+  );
+  test('a fixture never runs in the real process', () => expect(fixtureCalls).toBe(0));
+
+  test.each([
+    ['runner.before(clear)', 1],
+    ['runner.afterEach(clear)', 1],
+    ['runner.afterEach(() => cache.disconnect())', 0],
+  ])('`%s` causes %i warnings', async (hook, count) => {
+    const warnings = captureWarnings();
+    const source = `import Redis from 'ioredis'; const cache = new Redis('cache'); const clear = () => cache.del('a');
+      ${hook}; test('it', simulate(clear, { fixture: clear }));`;
+    expect(await simulateTestFile(source, { hosts: { cache: redis() }, seeds: 2 })).toBe('passed');
+    expect(warnings.filter(([text]) => String(text).includes('`fixture`'))).toHaveLength(count);
+  });
+
+  test('a real connection is reported even if its hook fails, so that the test never starts', async () => {
+    const cwd = await createProject();
+    const source = `import { once } from 'node:events'; import { connect } from 'node:net';
+      import { beforeEach, test } from 'node:test'; import { redis, simulate } from '@polder/testing';
+      beforeEach(() => once(connect('./missing.sock'), 'connect'));
+      test('it', simulate(() => {}, { hosts: { cache: redis() } }));`;
+    await writeFile(join(cwd, 'hook.mjs'), source);
+    const { stderr } = spawnSync(process.execPath, ['hook.mjs'], { cwd, encoding: 'utf8', timeout: 60_000 });
+    expect(stderr).toMatch(/opening a real connection.*`fixture`/);
+  });
+});
+
+describe('faults', () => {
+  test('a pause finds a lock without fencing, and does not count towards the timeout', async () => {
+    const createSource = (
+      write: string,
+    ): string => `import Redis from 'ioredis'; import { setTimeout } from 'node:timers/promises';
+      const FENCED = "if redis.call('get', 'lock') == ARGV[1] then return redis.call('set', 'count', ARGV[2]) end";
+      const UNLOCK = "if redis.call('get', 'lock') == ARGV[1] then redis.call('del', 'lock') end";
+      async function increment(owner) {
+        const cache = new Redis('cache');
+        while (!(await cache.set('lock', owner, 'PX', 10000, 'NX'))) await setTimeout(1000);
+        const count = Number(await cache.get('count')) + 1;
+        const written = await ${write};
+        await cache.eval(UNLOCK, 0, owner);
+        return written ? 1 : 0;
+      }
+      test('it', simulate(async () => {
+        const [a, b] = await Promise.all(['a', 'b'].map(increment));
+        assert.equal(Number(await new Redis('cache').get('count')), a + b);
+      }));`;
+    const options = {
+      hosts: { cache: redis() },
+      faults: ['pause'],
+      seeds: 100,
+      timeoutUs: seconds(20),
+      shrinkForMs: 0,
+    };
+    expect(await simulateTestFile(createSource("cache.set('count', count)"), options)).toMatch(/1 !== 2.*pauses for/s);
+    expect(await simulateTestFile(createSource('cache.eval(FENCED, 0, owner, count)'), { ...options, seeds: 25 })).toBe(
+      'passed',
+    );
+  });
+
+  test('a lost response finds a retry without an idempotency key, and spares fixture and assertions', async () => {
+    const api = join(temporaryDirectory(), 'api.mjs');
+    await writeFile(
+      api,
+      `import { createServer } from 'node:http'; const charges = new Set();
+      createServer(({ method, headers }, response) => {
+        if (method === 'POST') charges.add(headers.key ?? {});
+        response.end(String(charges.size));
+      }).listen(80);`,
+    );
+    const createSource = (headers: string): string => `const count = async () => (await fetch('http://api')).json();
+      const charge = async () => (await fetch('http://api', { method: 'POST', headers: ${headers} })).json();
+      test('it', simulate(async () => {
+        await charge().catch(charge);
+        stopFaults();
+        assert.equal(await count(), 1);
+      }, { fixture: count }));`;
+    const options = { hosts: { api }, faults: ['pause', 'lostResponse'], seeds: 40 };
+    expect(await simulateTestFile(createSource('{}'), options)).toMatch(/2 !== 1.*loses a response/s);
+    expect(await simulateTestFile(createSource("{ key: 'a' }"), options)).toBe('passed');
+  });
+
+  test('a body without connections is told that its faults have no effect', async () => {
+    const warnings = captureWarnings();
+    await simulateTestFile(`test('it', simulate(() => {}));`, { faults: ['pause'] });
+    expect(warnings.join()).toContain('nothing to hit');
+  });
 });

@@ -3,6 +3,7 @@
  * file as a simulated program, finds the test by its title, and calls its body.
  */
 import { pathToFileURL } from 'node:url';
+import { inspect } from 'node:util';
 import { PolderError } from '@polder/core/base';
 import {
   hasOccurred,
@@ -17,18 +18,50 @@ import type { Loader } from '../../node/modules/loader.ts';
 import { loadToolchain } from '../../node/modules/toolchain.ts';
 import type { Exports } from '../../node/not-simulated.ts';
 import { type ProgramOptions, programWithHarness } from '../../node/program.ts';
+import { withRealGlobals } from '../../runtime/globals.ts';
 import { play } from '../run.ts';
+import { BODY_FAULTS, type BodyFault, FaultInjector, MAX_PAUSE_US } from './fault-injector.ts';
+import { warnAboutHooks } from './hook-warning.ts';
 import { type TestBody, TestCollector } from './runner-stubs.ts';
 
 /** Options for running a test body. */
 export interface BodyOptions extends Omit<LoadOptions, 'starts'>, Pick<ProgramOptions, 'hosts' | 'print'> {
   /** The body's `process.env`. */
   readonly env?: Readonly<Record<string, string>>;
-  /** Virtual time within which the body must end. Default: 60 s. */
+  /** Virtual time within which the body must end, not counting an injected pause. Default: 60 s. */
   readonly timeoutUs?: number;
+  /** Runs before the body in each seed, without faults. Unlike a test runner's hook, it runs only in the simulator. */
+  readonly fixture?: () => unknown;
+  /**
+   * Each seed injects at most one of these faults, until the body ends or calls `stopFaults`. Default: none.
+   * - `pause`: the code that waits for a response gets it up to 65 s late, while other connections continue.
+   * - `lostResponse`: the server handles a request, but the client gets `ECONNRESET`.
+   */
+  readonly faults?: readonly BodyFault[];
 }
 
-export const BODY_OPTIONS = ['hosts', 'env', 'replace', 'preload', 'cwd', 'print', 'timeoutUs'] as const;
+export const BODY_OPTIONS = [
+  'hosts',
+  'env',
+  'replace',
+  'preload',
+  'cwd',
+  'print',
+  'timeoutUs',
+  'fixture',
+  'faults',
+] as const;
+
+/** Returns what is wrong with the options, or null. */
+export function findInvalidBodyOption({ timeoutUs = 1, fixture, faults = [] }: BodyOptions): string | null {
+  if (!Number.isSafeInteger(timeoutUs) || timeoutUs < 1)
+    return `\`timeoutUs\` is ${timeoutUs}. Use a positive integer, such as seconds(60)`;
+  if (fixture !== undefined && typeof fixture !== 'function')
+    return `\`fixture\` has the type ${typeof fixture}. Pass a function, without calling it`;
+  if (!Array.isArray(faults) || !faults.every((fault) => BODY_FAULTS.includes(fault)))
+    return `\`faults\` is ${inspect(faults)}. Use an array with any of the names ${inspect(BODY_FAULTS)}`;
+  return null;
+}
 
 /** Where a test is declared. */
 export interface TestLocation {
@@ -37,6 +70,7 @@ export interface TestLocation {
   readonly isVitest: boolean;
 }
 
+const BODY_MEMBER = 1;
 const TEST_ENDED = 'the end of the test';
 /** Time that the programs in the `hosts` option get to start up before the body begins. */
 const HOST_STARTUP_US = seconds(1);
@@ -45,7 +79,7 @@ const GRACE_US = seconds(1);
 
 /** Rejects with `InvalidOptions` if the simulator cannot find the body. */
 export async function createBodyScenario(test: TestLocation, options: BodyOptions): Promise<Scenario<ProtocolTypes>> {
-  const { env = {}, timeoutUs = seconds(60), ...programOptions } = options;
+  const { env = {}, timeoutUs = seconds(60), faults = [], ...programOptions } = options;
   // A host with a `start` method is a simulated service. Any other host runs a program, which needs time to start.
   const hasPrograms = Object.values(options.hosts ?? {}).some((host) => !('start' in Object(host)));
   const delayUs = hasPrograms ? HOST_STARTUP_US : 0;
@@ -62,9 +96,11 @@ export async function createBodyScenario(test: TestLocation, options: BodyOption
     operation: () => null,
   });
   // The harness's own timeout fires before this limit.
-  const endCondition = { withinUs: timeoutUs + 2 * GRACE_US, holds: hasOccurred(TEST_ENDED) };
+  const maxPauseUs = faults.includes('pause') ? MAX_PAUSE_US : 0;
+  const endCondition = { withinUs: timeoutUs + maxPauseUs + 2 * GRACE_US, holds: hasOccurred(TEST_ENDED) };
   const bodyScenario = scenario({ replicas, faultPhaseUs: delayUs }).eventually('the test ends', endCondition);
   await harness.checkTestExists(() => play(bodyScenario, 1));
+  if (faults.length > 0) await harness.enableFaults(faults, () => play(bodyScenario, 1));
   return bodyScenario as never;
 }
 
@@ -81,6 +117,10 @@ class BodyHarness implements Harness {
   readonly #collectors = new WeakMap<object, TestCollector>();
   /** Set only during `checkTestExists`. Called with the number of tests whose name matches. */
   #onCollected: ((count: number) => void) | null = null;
+  #faults: readonly BodyFault[] = [];
+  #expectedResponses = 0;
+  #currentRun: { readonly collector: TestCollector; readonly injector: FaultInjector } | null = null;
+  #hasWarnedAboutHooks = false;
 
   constructor(fullName: string, vitest: Exports | null, delayUs: number, timeoutUs: number) {
     this.#fullName = fullName;
@@ -104,16 +144,39 @@ class BodyHarness implements Harness {
     throw new PolderError('InvalidOptions', `${problem}. ${remedy}.`);
   }
 
+  /** Counts the responses of a run without faults, so that later runs can spread their faults evenly over the body. */
+  async enableFaults(faults: readonly BodyFault[], dryRun: () => Promise<unknown>): Promise<void> {
+    await dryRun();
+    this.#faults = faults;
+    this.#expectedResponses = this.#currentRun?.injector.responseCount ?? 0;
+    if (this.#expectedResponses === 0)
+      console.warn(
+        `${this.#fullName}: The body received no response over a connection, so \`faults\` has nothing to hit.`,
+      );
+  }
+
+  readonly onResponse: NonNullable<Harness['onResponse']> = (connection, host) => {
+    const phase = this.#currentRun?.collector.phase;
+    if (phase === 'body') this.#currentRun?.injector.onResponse(connection, host);
+    // `watchRealConnections` misses hooks that run after the test, or that use a connection which is already open.
+    const isHookUsingHost = phase === 'hooks' && host.member === BODY_MEMBER && connection.peer !== BODY_MEMBER;
+    if (!isHookUsingHost || this.#hasWarnedAboutHooks) return;
+    this.#hasWarnedAboutHooks = true;
+    withRealGlobals(() => warnAboutHooks(`${this.#fullName}: A hook uses one of the test's hosts.`));
+  };
+
   readonly wrapLoad: Harness['wrapLoad'] = async (load, loader, host) => {
     const sleep = (us: number): Promise<void> => new Promise((done) => void host.setTimer(us, done));
     const timeoutMessage = `The test has not ended after ${this.#timeoutUs / 1_000} ms of virtual time. If it is only slow, raise timeoutUs.`;
     const fail = (error: unknown): void => host.fail(error, TEST_BODY_RULE);
-    const cancelTimeout = host.setTimer(this.#delayUs + this.#timeoutUs, () =>
-      fail(new PolderError('OutOfTime', timeoutMessage)),
-    );
+    const collector = this.#getCollector(loader);
+    const injector = new FaultInjector(host, this.#faults, this.#expectedResponses);
+    this.#currentRun = { collector, injector };
+    let cancelTimeout = host.setTimer(this.#delayUs + this.#timeoutUs, () => {
+      cancelTimeout = host.setTimer(injector.pausedUs, () => fail(new PolderError('OutOfTime', timeoutMessage)));
+    });
     try {
       if (this.#delayUs > 0) await sleep(this.#delayUs);
-      const collector = this.#getCollector(loader);
       if (this.#vitest !== null && 'describe' in globalThis)
         declareGlobals(loader, collector.vitestExports(this.#vitest));
       // As under a test runner, an uncaught error fails the test even if the tested code has its own listener.

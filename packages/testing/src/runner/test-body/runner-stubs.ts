@@ -8,6 +8,9 @@ import { NotSimulated } from '../../node/not-simulated.ts';
 export type TestBody = () => unknown;
 type Hook = (context: object, done: (error?: unknown) => void) => unknown;
 
+/** What a test is running. `assertions` is the rest of the body after `stopFaults`. */
+type Phase = 'idle' | 'hooks' | 'fixture' | 'body' | 'assertions';
+
 interface Suite {
   readonly parent: Suite | null;
   readonly title: string;
@@ -20,7 +23,7 @@ interface Suite {
 export interface CollectedTest {
   /** The titles of the enclosing suites and of the test, joined as in `fullName` of `node:test`. */
   readonly fullName: string;
-  /** Runs the body between its hooks. */
+  /** Runs the fixture and the body between their hooks. */
   readonly run: () => Promise<void>;
 }
 
@@ -30,6 +33,7 @@ const MOCK_FUNCTIONS = ['fn', 'spyOn', 'mocked', 'isMockFunction', 'clearAllMock
 /** Collects the tests of one process. */
 export class TestCollector {
   readonly tests: CollectedTest[] = [];
+  phase: Phase = 'idle';
   readonly #simulatedBodies = new WeakSet<object>();
   /** The callbacks that the body has passed to `onTestFinished`. */
   readonly #onFinishedCallbacks: TestBody[] = [];
@@ -52,11 +56,21 @@ export class TestCollector {
    * the simulator.
    */
   polderExports(): object {
-    const simulate = (body: unknown): unknown => {
-      if (typeof body === 'function') this.#simulatedBodies.add(body);
-      return body;
+    const simulate = (body: unknown, options?: { readonly fixture?: TestBody }): unknown => {
+      if (typeof body !== 'function') return body;
+      const runWithFixture = async (): Promise<void> => {
+        this.phase = 'fixture';
+        if (options?.fixture !== undefined) await options.fixture();
+        this.phase = 'body';
+        await body();
+      };
+      this.#simulatedBodies.add(runWithFixture);
+      return runWithFixture;
     };
-    const stubs = { milliseconds, postgres: NOOP_PROXY, redis: NOOP_PROXY, seconds, simulate };
+    const stopFaults = (): void => {
+      if (this.phase === 'body') this.phase = 'assertions';
+    };
+    const stubs = { milliseconds, postgres: NOOP_PROXY, redis: NOOP_PROXY, seconds, simulate, stopFaults };
     return new Proxy(stubs, { get: (_, name) => Reflect.get(stubs, name) ?? Reflect.get(NOOP_PROXY, name) });
   }
 
@@ -117,13 +131,17 @@ export class TestCollector {
     ]);
     const run = async (): Promise<void> => {
       const teardowns: unknown[] = [];
+      this.phase = 'hooks';
       for (const hook of suites.flatMap(({ before }) => before)) teardowns.unshift(await callHook(hook, context));
       await body();
+      this.phase = 'hooks';
       for (const hook of suites.toReversed().flatMap(({ after }) => after)) await callHook(hook, context);
       // A Vitest hook may return its own teardown.
-      for (const teardown of [...(this.#isVitest ? teardowns : []), ...this.#onFinishedCallbacks.toReversed()]) {
+      for (const teardown of this.#isVitest ? teardowns : []) {
         if (typeof teardown === 'function') await teardown();
       }
+      this.phase = 'idle';
+      for (const callback of this.#onFinishedCallbacks.toReversed()) await callback();
     };
     this.tests.push({ fullName, run });
   }

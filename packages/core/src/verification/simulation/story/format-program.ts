@@ -30,6 +30,8 @@ interface ReportEntry extends StoryMoment {
   /** The members, source lines and HTTP statuses involved. Entries that differ in these are never merged. */
   readonly origin: string;
   readonly isFault: boolean;
+  /** Whether the entry is kept when the middle of a long story is left out. */
+  readonly isEssential?: boolean;
   readonly lines: readonly SourceLine[];
 }
 
@@ -65,9 +67,11 @@ function formatProgramSteps(steps: readonly StoryStep[], maxEntries: number): Re
       visibleEntries.slice(0, maxEntries >> 2),
       visibleEntries.slice((maxEntries >> 2) - maxEntries),
     ];
-    const text = `Until here, ${plural(visibleEntries.length - maxEntries, 'moment')} left out.`;
+    const essential = visibleEntries.slice(head.length, -tail.length).filter(({ isEssential }) => isEssential);
+    const text = `Until here, ${plural(visibleEntries.length - maxEntries - essential.length, 'moment')} left out.`;
     visibleEntries = [
       ...head,
+      ...essential,
       { atUs: tail[0]?.atUs ?? 0, text, dedupText: null, origin: '', isFault: false, lines: [] },
       ...tail,
     ];
@@ -111,6 +115,7 @@ function groupIntoEntries(steps: readonly StoryStep[]): ReportEntry[] {
       origin,
       lines,
       isFault: ['fault', 'healed'].includes(first.event.type),
+      isEssential: group.some(({ event }) => event.type === 'did' && event.deed.type === 'responseFault'),
     };
   });
 }
@@ -281,6 +286,10 @@ function formatAction(
       const exitPhrase = deed.signal === null ? `exits with code ${deed.code}` : `is ended by ${deed.signal}`;
       return deed.child === null ? exitPhrase : `loses its process ${deed.child}, which ${exitPhrase}`;
     }
+    case 'responseFault':
+      return deed.pauseUs === null
+        ? `loses a response from ${deed.peer} (an injected fault)`
+        : `pauses for ${formatDuration(deed.pauseUs)} before it reads a response from ${deed.peer}`;
     case 'throw':
       return `throws ${formatData(deed.data)}`;
     case 'command': {

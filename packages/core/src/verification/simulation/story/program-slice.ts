@@ -43,7 +43,7 @@ export function sliceProgramStory(
     )
       return false;
     if (event.type === 'healed' || event.type === 'lost' || event.type === 'stopped') return true;
-    if (event.type === 'did' && event.deed.type === 'exit') return true;
+    if (event.type === 'did' && ['exit', 'responseFault'].includes(event.deed.type)) return true;
     if (event.type !== 'fault')
       return causalPastIds.has(id) || relevantOperations.has(asked) || relevantMemberTimes.has(toMemberTimeKey(step));
     if (event.fault.type === 'partition') partitionCount++;
