@@ -21,7 +21,14 @@ import {
 } from '@polder/core/simulator';
 import { type Finding, investigate, realTimeMs } from './finding.ts';
 import { play, record, replay, run } from './run.ts';
-import { BODY_OPTIONS, type BodyOptions, createBodyScenario, type TestLocation } from './test-body/body-scenario.ts';
+import {
+  BODY_OPTIONS,
+  type BodyOptions,
+  createBodyScenario,
+  findInvalidBodyOption,
+  type TestLocation,
+} from './test-body/body-scenario.ts';
+import { watchRealConnections } from './test-body/hook-warning.ts';
 
 interface SearchOptions {
   /** Number of seeds to run. Default: 10 for a scenario, and 100 for a test body. */
@@ -130,10 +137,11 @@ function createScenarioTest(options: object): (context: TestContext) => Promise<
 
 function createBodyTest(options: SimulateBodyOptions): (context: TestContext) => Promise<void> {
   const settings = parseSettings({ ...options, seeds: options.seeds ?? DEFAULT_BODY_SEEDS }, BODY_OPTIONS);
-  const { timeoutUs = 1 } = options;
-  if (!Number.isSafeInteger(timeoutUs) || timeoutUs < 1)
-    throwInvalidOptions(`\`timeoutUs\` is ${timeoutUs}. Use a positive integer, such as seconds(60)`);
+  const problem = findInvalidBodyOption(options);
+  if (problem !== null) throwInvalidOptions(problem);
+  const stopWatching = options.hosts === undefined ? null : watchRealConnections();
   return async (context) => {
+    stopWatching?.();
     const test = getTestInfo(context, '');
     await runTest({ ...settings, scenario: await createBodyScenario(getTestLocation(context), options) }, test);
   };
