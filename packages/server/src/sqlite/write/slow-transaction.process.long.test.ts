@@ -2,9 +2,10 @@ import { type ChildProcess, fork, type Serializable } from 'node:child_process';
 import { once } from 'node:events';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
-import { expect, it, onTestFinished } from 'vitest';
+import { assert, expect, it, onTestFinished } from 'vitest';
 
-async function ask(child: ChildProcess, command: Serializable) {
+async function ask(child: ChildProcess | undefined, command: Serializable) {
+  assert(child);
   child.send(command);
   return (await once(child, 'message'))[0];
 }
