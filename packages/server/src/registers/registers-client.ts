@@ -14,6 +14,7 @@ import {
   type SiblingRequestOptions,
   type Tag,
 } from '@polder/core/registers';
+import { majoritySize } from '@polder/core/registers/internal';
 import { parseDuration } from '@polder/resilience/duration';
 import {
   ANYTHING,
@@ -260,6 +261,14 @@ export class RegistersClient {
     return status.hasEverJoined
       ? null
       : 'this data directory is new, and must first fetch the registers of the other members';
+  }
+
+  /** Whether so many voters are away that a strong request would probably fail here. */
+  isInMinority(): boolean {
+    const status = this.#service?.status() ?? null;
+    if (status === null) return false;
+    const { voters } = status.membership;
+    return voters.filter((id) => !status.away.includes(id)).length < majoritySize(voters);
   }
 
   async #write(key: string, value: Uint8Array | null, options: RegisterWriteOptions): Promise<RegisterWriteResult> {

@@ -108,9 +108,7 @@ export function registersMethods(registers: RegistersClient | null, store: Store
 function checkPreconditions(registers: RegistersClient, { avoidMinority, notAfterMs }: Terms): void {
   // A member that wakes from a pause must not stamp a write that its client gave up, and may have overwritten since.
   if (notAfterMs > 0n && Date.now() > notAfterMs) throw new RegisterError('TimedOut', 'notApplied');
-  if (!avoidMinority) return;
-  const { peers } = registers.status();
-  if (2 * peers.filter(({ away }) => away).length > peers.length) throw new RegisterError('NoMajority', 'notApplied');
+  if (avoidMinority && registers.isInMinority()) throw new RegisterError('NoMajority', 'notApplied');
 }
 
 function defineMethod<Request, Response>(
