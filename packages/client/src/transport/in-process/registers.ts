@@ -15,7 +15,7 @@ export function createOperations(
     throw misuseError('This member does not serve store.registers. Upgrade @polder/server.');
   const { clock, closeSignal } = environment;
   const connection: RegisterConnection = {
-    call(method, message, { signal, timeoutMs = null }) {
+    call(method, message, { signal, timeoutMs }) {
       const controller = new LinkedController(closeSignal, signal);
       return callRegisters(method, message, controller.signal, timeoutMs).finally(() => controller.release());
     },
