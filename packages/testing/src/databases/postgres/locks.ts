@@ -1,5 +1,7 @@
 /** Advisory locks, which the simulator manages itself, and the wait-for graph of all locks. */
 import type { Lock, Session } from './session.ts';
+import { splitStatements } from './sql-script.ts';
+import { hasStatement } from './sql-text.ts';
 
 /** Errors that end a lock wait. Each string is the five-character SQLSTATE, directly followed by the message. */
 export const CANCELLED = '57014canceling statement due to user request';
@@ -36,7 +38,10 @@ export function getWaitTimeout(timeouts: readonly string[]): { readonly ms: numb
 
 /** Whether the session's settings or one of the statements set a lock wait timeout of at most `SHORT_TIMEOUT_MS`. */
 export function hasShortTimeout({ settings }: Session, statements: readonly string[]): boolean {
-  const timeoutsSetInSql = statements.flatMap((sql) => [...sql.matchAll(TIMEOUT_ASSIGNMENT)].map(([, value]) => value));
+  const timeoutsSetInSql = statements
+    .flatMap(splitStatements)
+    .filter(({ text }) => hasStatement(text, /\bset (?:\w+ )?\w+_timeout\b|\bset_config\b/))
+    .flatMap(({ text }) => [...text.matchAll(TIMEOUT_ASSIGNMENT)].map(([, value]) => value));
   return [settings.get('lock_timeout'), settings.get('statement_timeout'), ...timeoutsSetInSql]
     .map((value = '0') => parseTimeoutMs(value.replace(' ', '')))
     .some((ms) => ms > 0 && ms <= SHORT_TIMEOUT_MS);

@@ -5,7 +5,7 @@
  * transactions have committed meanwhile. These are reads, `INSERT … VALUES`, and an `UPDATE` or locking `SELECT` that
  * finds one row by a unique key. When in doubt, a statement counts as unsafe.
  */
-import { splitStatements } from './sql-script.ts';
+import { maskSql, splitStatements } from './sql-script.ts';
 import type { Routines } from './sql-text.ts';
 
 const TABLE = String.raw`(?:\w+\.)?(\w+)(?: (?:as )?\w+)?`;
@@ -25,10 +25,10 @@ const EXPOSES_TRANSACTION_ID = /\b(?:txid_\w+|pg_current_\w+|xmin|xmax|ctid)\b/i
  * if no unique key would make the statements safe.
  */
 export function getRequiredKeys(sql: string, routines: Routines): string[] | null {
-  if (EXPOSES_TRANSACTION_ID.test(sql) || routines.isCalledBy(sql)) return null;
+  if (EXPOSES_TRANSACTION_ID.test(maskSql(sql)) || routines.isCalledBy(sql)) return null;
   const keys = splitStatements(sql)
     .filter(({ text }) => routines.mayWrite(text))
-    .map(({ text }) => getKeysForWrite(normalize(text)));
+    .map(({ text }) => getKeysForWrite(maskSql(text)));
   return keys.every((each) => each !== null) ? keys.flat() : null;
 }
 
@@ -39,10 +39,4 @@ function getKeysForWrite(sql: string): string[] | null {
   if (updatedTable !== undefined) return IMPURE.test(assignments + returning) ? null : [`${updatedTable}.${updateKey}`];
   const [, columns = '', lockedTable, lockKey] = SELECT.exec(sql) ?? [];
   return lockedTable === undefined || IMPURE.test(columns) ? null : [`${lockedTable}.${lockKey}`];
-}
-
-/** Empties string literals, unquotes identifiers, collapses whitespace and converts to lower case. */
-function normalize(sql: string): string {
-  const unquoted = sql.replace(/'(?:[^']|'')*'|"/g, (token) => (token === '"' ? '' : `''`));
-  return unquoted.replace(/\s+/g, ' ').trim().toLowerCase();
 }

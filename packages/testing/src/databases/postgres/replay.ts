@@ -9,6 +9,7 @@ import type { Engine } from './engine.ts';
 import { encodeMessages, type Message, message, parseErrorFields, readCString } from './messages.ts';
 import { getCommandTags } from './session.ts';
 import { splitStatements } from './sql-script.ts';
+import { hasStatement } from './sql-text.ts';
 import { emptyTape, findUndoneEntries, isStep, type LogEntry, type Step, type Tape } from './transaction.ts';
 
 /** A replayed statement had a different result than the one that the client received. */
@@ -38,6 +39,7 @@ export const FAILING_EXECUTE = message('E', 'no such portal', 0);
 const NO_ROWS = /^(?:SELECT|UPDATE|DELETE|INSERT 0) 0$/;
 /** Matches queries that expose the transaction ID or change settings, and so must return the same result on replay. */
 const MUST_MATCH_ON_REPLAY = /\b(?:txid_current|pg_current_xact_id|xmin|set_config)\b/i;
+const SETS_ISOLATION = /^(?:begin|start|set)\b.*(?:isolation level|transaction_isolation)\b/;
 const NO_PARAMETERS = Buffer.alloc(2);
 const findError = (responses: readonly Message[]): Message | undefined => responses.find(({ type }) => type === 'E');
 const encodeResult = (responses: readonly Message[]): Buffer =>
@@ -82,7 +84,7 @@ function replayEntry(
   const statements = isLockOnly ? splitStatements(sql).map(({ text }) => text) : [];
   const lockOnlySql = statements
     .filter((text) => !/^(?:notify|listen|unlisten)\b/i.test(text))
-    .map((text) => text.replace(/^((?:begin|start|set)\b.*)\bserializable\b/is, '$1repeatable read'));
+    .map((text) => (hasStatement(text, SETS_ISOLATION) ? text.replace(/\bserializable\b/i, 'repeatable read') : text));
   if (lockOnlySql.some((text, index) => text !== statements[index]) || lockOnlySql.length < statements.length) {
     if (lockOnlySql.length > 0) send(message('Q', lockOnlySql.join(';')), isStep(entry) ? entry.tape : undefined);
   } else if (!isStep(entry)) {
@@ -113,7 +115,7 @@ function replayStep(step: Step, send: (outgoingMessage: Message, tape?: Tape) =>
     if (error === undefined) send(type === 'Q' ? FAILING_QUERY : FAILING_EXECUTE);
   } else if (
     error !== undefined ||
-    ((step.mayWrite || MUST_MATCH_ON_REPLAY.test(step.text)) &&
+    ((step.mayWrite || hasStatement(step.text, MUST_MATCH_ON_REPLAY)) &&
       !encodeResult(responses).equals(encodeResult(step.responses)))
   ) {
     throw Divergence.forStatement(step.text, error);

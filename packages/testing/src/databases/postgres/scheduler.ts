@@ -13,6 +13,7 @@ import { hasShortTimeout } from './locks.ts';
 import type { Multiplexer } from './multiplexer.ts';
 import { getRequiredKeys } from './replay-safe-statements.ts';
 import type { Session } from './session.ts';
+import { fingerprintSql } from './sql-script.ts';
 import { beginsTransaction, type Routines } from './sql-text.ts';
 import { isStep, type LogEntry, pruneQueries, type Transaction } from './transaction.ts';
 
@@ -196,5 +197,5 @@ export class Scheduler {
 /** Returns the transaction's last statement, with literals removed. */
 function getStallPoint({ log }: Transaction): string {
   const step = log.filter(isStep).findLast(({ text }) => text !== '');
-  return step?.text.replace(/'[^']*'|\d+/g, '') ?? '';
+  return fingerprintSql(step?.text ?? '');
 }

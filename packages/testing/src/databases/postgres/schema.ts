@@ -5,7 +5,7 @@ import { PolderError } from '@polder/core/base';
 import type { Engine } from './engine.ts';
 import { quoteIdentifier } from './messages.ts';
 import { queryRows, SqlError } from './settings.ts';
-import { type ScriptStatement, splitStatements } from './sql-script.ts';
+import { maskSql, type ScriptStatement, splitStatements } from './sql-script.ts';
 
 export type SchemaSource = string | URL;
 
@@ -99,7 +99,7 @@ function runStatement(engine: Engine, statement: ScriptStatement): void {
     if (role === undefined) throw error;
     // A role that owns objects must be able to create tables and extensions. It must not be a superuser, because
     // superusers bypass row-level security.
-    const isOwner = /\bowner\s+to\b|\bauthorization\b/i.test(text);
+    const isOwner = /\bowner\s+to\b|\bauthorization\b/.test(maskSql(text));
     try {
       const user = queryRows(engine, 'select session_user')[0]?.[0] as string;
       const createRoleSql = `create role ${quoteIdentifier(role)} login ${isOwner ? 'in role postgres' : ''}`;

@@ -33,6 +33,7 @@ import {
   containsSetInRoutine,
   findCustomSettingNames,
   findUnsupportedFeature,
+  hasStatement,
   mayLockTables,
   parseTransactionEnd,
   type Routines,
@@ -400,9 +401,10 @@ export class Server {
     if (error != null) return replaceError(responses, errorResponse(error.slice(0, 5), error.slice(5)));
     session.locks = locks;
     transaction.sleptUs = 0;
-    transaction.hasCommittedMidway ||= getCommandTags(responses).includes('COMMIT') || /\bconcurrently\b/i.test(text);
+    transaction.hasCommittedMidway ||=
+      getCommandTags(responses).includes('COMMIT') || hasStatement(text, /\bconcurrently\b/);
     // Outside of a transaction block, a procedure may have committed a part of its work.
-    transaction.hasCommittedMidway ||= !transaction.hasBegun && /^\s*(?:call\b|do\b.*\bcommit\b)/is.test(text);
+    transaction.hasCommittedMidway ||= !transaction.hasBegun && hasStatement(text, /^(?:call\b|do\b.*\bcommit\b)/);
     this.#startLockWait(execution, request);
     return null;
   }
@@ -442,12 +444,12 @@ export class Server {
     transaction.mustReplayReads ||= database.routines.hasHiddenEffects(text);
     database.hasSetInRoutine ||= containsSetInRoutine(text);
     const setsSessionVariable =
-      tags.some((tag) => /^(?:RE)?SET$/.test(tag)) && /set\s+(?!local\b|transaction\b)/i.test(text);
+      tags.some((tag) => /^(?:RE)?SET$/.test(tag)) && hasStatement(text, /^(?:re)?set (?!local |transaction )/);
     if (setsSessionVariable || database.hasSetInRoutine) {
       transaction.changesSettings = true;
       for (const name of findCustomSettingNames(text)) database.customSettingNames.add(name);
     }
-    this.#mayHaveTempObjects ||= /\b(?:temp|temporary|pg_temp|hold)\b/i.test(text);
+    this.#mayHaveTempObjects ||= hasStatement(text, /\b(?:temp|temporary|pg_temp|hold)\b/);
     if (tags.some((tag) => tag.endsWith('LISTEN')))
       transaction.channels = applyListenStatements(transaction.channels, text);
   }

@@ -1,43 +1,48 @@
 /** Analyses SQL text. The simulator needs some facts about a statement before the engine (PGlite) responds to it. */
-import { splitStatements } from './sql-script.ts';
-
-const COMMENTS = /--.*|\/\*[\s\S]*?\*\//g;
-const LISTEN = /(?:^|;)\s*(un)?listen\s+(?:"((?:[^"]|"")+)"|([^\s;]+))/gi;
+import { hasBody, maskSql, maskStatements, parseIdentifier, splitStatements, tokenize } from './sql-script.ts';
 
 /**
  * Features that cannot be simulated, because all client connections share PGlite's single session. For example, the
  * system views do not list the individual connections, so only queries about running transactions get accurate results.
  */
-const UNSUPPORTED: Readonly<Record<string, RegExp>> = {
-  '`COPY FROM STDIN`': /(?:^|;)\s*copy\b[^;]*\bfrom\s+stdin\b/i,
-  '`LISTEN` inside of a function or block':
-    /^\s*(?:do|create)\b.*(?:begin|then|else|loop|execute\s+(?:format\()?')\s*listen\s/is,
-  '`pg_prepared_statements`': /\bpg_prepared_statements\b/i,
-  '`pg_locks` for advisory locks': /^(?=.*\bpg_locks\b).*'advisory'/is,
-  '`pg_stat_activity` for idle connections': /^(?!.*(?:'active'|xact_start|backend_xmin)).*\bpg_stat_activity\b/is,
+const UNSUPPORTED: Readonly<Record<string, (code: string, sql: string) => boolean>> = {
+  '`COPY FROM STDIN`': (code) => /^copy\b.*\bfrom stdin\b/.test(code),
+  '`LISTEN` inside of a function or block': (code) => bodyRuns(code, 'listen '),
+  '`pg_prepared_statements`': (code) => /\bpg_prepared_statements\b/.test(code),
+  '`pg_locks` for advisory locks': (code, sql) => /\bpg_locks\b/.test(code) && sql.includes("'advisory'"),
+  '`pg_stat_activity` for idle connections': (code, sql) =>
+    /\bpg_stat_activity\b/.test(code) && !/xact_start|backend_xmin/.test(code) && !sql.includes("'active'"),
 };
+
+/** Whether a masked statement has a body in which a command begins with this pattern. */
+function bodyRuns(code: string, commandPattern: string): boolean {
+  return hasBody(code) && new RegExp(String.raw`(?:\b(?:begin|then|else|loop)|;) ?${commandPattern}`).test(code);
+}
+
+/** Whether the pattern matches one of the masked statements (see `maskStatements`). */
+export function hasStatement(sql: string, pattern: RegExp): boolean {
+  return maskStatements(sql).some((code) => pattern.test(code));
+}
 
 /**
  * Returns the name of the unsupported feature that these statements use, if any. The simulator suspends an open
  * transaction with `PREPARE TRANSACTION`, so `hasPreparedTransactions` means that another transaction is open.
  */
 export function findUnsupportedFeature(sql: string, hasPreparedTransactions: boolean): string | undefined {
-  const withoutComments = sql.replace(COMMENTS, ' ');
   // A DEFERRABLE transaction would block until it gets a safe snapshot. The simulator detects only lock waits, so it
   // could not tell that the transaction is blocked.
-  if (hasPreparedTransactions && /^\s*(?:begin|start|set)\b[^;]*(?<!not\s+)\bdeferrable\b/i.test(withoutComments)) {
+  if (hasPreparedTransactions && hasStatement(sql, /^(?:begin|start|set)\b.*(?<!not )\bdeferrable\b/)) {
     return 'A `DEFERRABLE` transaction while another transaction stays open';
   }
-  return Object.entries(UNSUPPORTED).find(([, pattern]) => pattern.test(withoutComments))?.[0];
+  const statements = maskStatements(sql);
+  return Object.entries(UNSUPPORTED).find(([, isUsedBy]) => statements.some((code) => isUsedBy(code, sql)))?.[0];
 }
 
 /** Whether the statements end with a commit, or write outside a transaction. */
 export function willCommit(sql: string, isInTransaction: boolean): boolean {
-  const withoutComments = sql.replace(COMMENTS, ' ');
-  const isWrite = /^\s*(?:insert|update|delete|merge|call|with\b.*\b(?:insert|update|delete))\b/is.test(
-    withoutComments,
-  );
-  return /(?:^|;)\s*(?:commit|end)(?:\s+\w+)?[\s;]*$/i.test(withoutComments) || (isWrite && !isInTransaction);
+  const code = maskSql(sql);
+  const isWrite = /^(?:insert|update|delete|merge|call|with\b.*\b(?:insert|update|delete))\b/.test(code);
+  return /(?:^|;) ?(?:commit|end)(?: \w+)?[ ;]*$/.test(code) || (isWrite && !isInTransaction);
 }
 
 /**
@@ -45,12 +50,10 @@ export function willCommit(sql: string, isInTransaction: boolean): boolean {
  * such a `SET`.
  */
 export function containsSetInRoutine(sql: string): boolean {
-  return (
-    /\b(?:do|function|procedure)\b/i.test(sql) && /(?:\b(?:begin|then|else|loop)|[;$'])\s*set\s+(?!local\b)/i.test(sql)
-  );
+  return maskStatements(sql).some((code) => bodyRuns(code, 'set (?!local )'));
 }
 
-/** Returns the custom settings (names containing a dot) that the SQL sets. `pg_settings` does not list them. */
+/** Returns the custom settings (names containing a dot) that the SQL may set. `pg_settings` does not list them. */
 export function findCustomSettingNames(sql: string): string[] {
   return [...sql.matchAll(/\bset\s+(?:session\s+)?("?\w+"?(?:\."?\w+"?)+)/gi)].map(([, name = '']) =>
     name.replaceAll('"', ''),
@@ -60,10 +63,12 @@ export function findCustomSettingNames(sql: string): string[] {
 /** Returns the channels on which a connection listens after it has run these statements. */
 export function applyListenStatements(previousChannels: ReadonlySet<string>, sql: string): ReadonlySet<string> {
   const channels = new Set(previousChannels);
-  for (const [, unlistenPrefix, quoted, unquoted = ''] of sql.replace(COMMENTS, ' ').matchAll(LISTEN)) {
-    const channel = (quoted?.replaceAll('""', '"') ?? unquoted.toLowerCase()).slice(0, 63);
-    if (unlistenPrefix === undefined) channels.add(channel);
-    else if (unquoted === '*') channels.clear();
+  for (const { text } of splitStatements(sql)) {
+    if (!/^(?:un)?listen\b/i.test(text)) continue;
+    const name = tokenize(text).at(-1) ?? '';
+    const channel = parseIdentifier(name).slice(0, 63);
+    if (/^listen/i.test(text)) channels.add(channel);
+    else if (name === '*') channels.clear();
     else channels.delete(channel);
   }
   return channels;
@@ -71,9 +76,9 @@ export function applyListenStatements(previousChannels: ReadonlySet<string>, sql
 
 const READ =
   /^[\s(]*(?:select|with|values|table|show|begin|start|set|reset|savepoint|release|rollback|fetch|close|declare)\b/i;
-const WRITE = /\b(?:insert|update|delete|merge|into|share|nextval|setval)\b/i;
+const WRITE = /\b(?:insert|update|delete|merge|into|for (?:key )?share|nextval|setval)\b/i;
 const DML = /^[\s(]*(?:insert|update|delete|merge|commit|end|notify|listen|unlisten)\b/i;
-const ROUTINE_NAME = /^create\s+(?:or\s+replace\s+)?(?:function|procedure)\s+(?:[^\s(]+\.)?"?([^\s("]+)/i;
+const ROUTINE_NAME = /^create (?:or replace )?(?:function|procedure) (?:[^ (]+\.)?([^ (]+)/;
 
 /** Whether the statements may take a table lock that conflicts with reads or writes. */
 export function mayLockTables(sql: string): boolean {
@@ -82,26 +87,24 @@ export function mayLockTables(sql: string): boolean {
 
 /** Whether the first of these statements takes a snapshot. Assumes that all statements except `LOCK` take one. */
 export function takesSnapshot(sql: string): boolean {
-  return !/^\s*lock\b/i.test(sql.replace(COMMENTS, ' '));
+  return !/^lock\b/.test(maskSql(sql));
 }
 
 export function beginsTransaction(sql: string): boolean {
-  return /\b(?:begin|start\s+transaction)\b/i.test(sql);
+  return hasStatement(sql, /^(?:begin|start transaction)\b/);
 }
 
 /** Returns the kind of a lone commit or rollback statement, or null for any other SQL. */
 export function parseTransactionEnd(sql: string): 'commit' | 'rollback' | null {
-  const [, word] =
-    /^\s*(commit|end|rollback|abort)(?:\s+(?:work|transaction))?[\s;]*$/i.exec(sql.replace(COMMENTS, ' ')) ?? [];
+  const [, word] = /^\s*(commit|end|rollback|abort)(?:\s+(?:work|transaction))?[\s;]*$/i.exec(maskSql(sql)) ?? [];
   if (word === undefined) return null;
   return /^(?:commit|end)$/i.test(word) ? 'commit' : 'rollback';
 }
 
 /** Parses a `SAVEPOINT`, `RELEASE` or `ROLLBACK TO` statement. Returns null for any other statement. */
 export function parseSavepointCommand(sql: string): { readonly verb: string; readonly name: string } | null {
-  const [, verb, quoted, unquoted = ''] =
-    /^(savepoint|release|rollback(?=.*\sto\s))\b.*?(?:"([^"]+)"|([^\s"]+))$/is.exec(sql) ?? [];
-  return verb === undefined ? null : { verb: verb.toLowerCase(), name: quoted ?? unquoted.toLowerCase() };
+  const [verb] = /^(?:savepoint|release|rollback(?=.* to ))\b/.exec(maskSql(sql)) ?? [];
+  return verb === undefined ? null : { verb, name: parseIdentifier(tokenize(sql).at(-1) ?? '') };
 }
 
 /**
@@ -109,13 +112,14 @@ export function parseSavepointCommand(sql: string): { readonly verb: string; rea
  * routine.
  */
 export class Routines {
+  /** The masked definitions by name. Overloads are concatenated. */
   readonly #definitions = new Map<string, string>();
 
   addDefinitions(sql: string): void {
     if (!/\b(?:function|procedure)\b/i.test(sql)) return;
-    for (const { text } of splitStatements(sql)) {
-      const name = ROUTINE_NAME.exec(text)?.[1]?.toLowerCase();
-      if (name !== undefined) this.#definitions.set(name, `${this.#definitions.get(name) ?? ''} ${text}`);
+    for (const code of maskStatements(sql)) {
+      const name = ROUTINE_NAME.exec(code)?.[1];
+      if (name !== undefined) this.#definitions.set(name, `${code} ${this.#definitions.get(name) ?? ''}`);
     }
   }
 
@@ -126,13 +130,13 @@ export class Routines {
   }
 
   isCalledBy(sql: string): boolean {
-    return this.#findCalledRoutines(sql).length > 0;
+    return this.#findReachableRoutines(sql).length > 0;
   }
 
   /** Whether the statements may write or lock rows. Returns true when in doubt. */
   mayWrite(sql: string): boolean {
     const isWrite = ({ text }: { text: string }): boolean =>
-      parseTransactionEnd(text) === null && (!READ.test(text) || WRITE.test(text));
+      parseTransactionEnd(text) === null && (!READ.test(text) || WRITE.test(maskSql(text)));
     return splitStatements(sql).some(isWrite) || this.isCalledBy(sql);
   }
 
@@ -141,29 +145,25 @@ export class Routines {
    * so they would otherwise go unnoticed.
    */
   hasHiddenEffects(sql: string): boolean {
-    return this.#findReachableRoutines(sql).some((text) =>
-      /(?:\b(?:begin|then|else|loop)|[;$'])\s*(?:set|notify)\s/i.test(text),
-    );
+    return this.#findReachableRoutines(sql).some((code) => bodyRuns(code, '(?:set|notify) '));
   }
 
   /** Detects `NOWAIT`, `SKIP LOCKED` and `pg_try_advisory_*`, including in called routines. */
   usesNonBlockingLocks(sql: string): boolean {
-    return [sql, ...this.#findReachableRoutines(sql)].some((text) =>
+    return [...maskStatements(sql), ...this.#findReachableRoutines(sql)].some((text) =>
       /\b(?:nowait\b|skip\s+locked\b|pg_try_advisory_)/i.test(text),
     );
   }
 
   /** Returns the definitions of the routines that the statements call, directly or not. */
   #findReachableRoutines(sql: string): string[] {
-    const reachable = new Set(this.#findCalledRoutines(sql));
+    if (this.#definitions.size === 0) return [];
+    const reachable = new Set(this.#findCalledRoutines(maskStatements(sql).join(';')));
     for (const definition of reachable) for (const next of this.#findCalledRoutines(definition)) reachable.add(next);
     return [...reachable];
   }
 
-  #findCalledRoutines(sql: string): string[] {
-    if (this.#definitions.size === 0) return [];
-    return [...sql.matchAll(/([\w$]+)"?\s*\(/g)].flatMap(
-      ([, name = '']) => this.#definitions.get(name.toLowerCase()) ?? [],
-    );
+  #findCalledRoutines(code: string): string[] {
+    return [...code.matchAll(/([\p{L}\w$]+) ?\(/gu)].flatMap(([, name = '']) => this.#definitions.get(name) ?? []);
   }
 }
