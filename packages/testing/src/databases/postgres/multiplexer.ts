@@ -456,7 +456,7 @@ export class Multiplexer {
     const isSerializable = this.#getSuspension(transaction).isolation === 'serializable';
     return {
       startUs: transaction.startUs ?? this.#engine.environment.nowUs(),
-      isSkippable: (sql: string) => !isSerializable && !/^\s*with\b/i.test(sql) && !this.#routines.isCalledBy(sql),
+      isSkippable: (sql: string) => !isSerializable && !this.#routines.mayAffectUncountedRows(sql),
     };
   }
 

@@ -78,6 +78,13 @@ const READ =
   /^[\s(]*(?:select|with|values|table|show|begin|start|set|reset|savepoint|release|rollback|fetch|close|declare)\b/i;
 const WRITE = /\b(?:insert|update|delete|merge|into|for (?:key )?share|nextval|setval)\b/i;
 const DML = /^[\s(]*(?:insert|update|delete|merge|commit|end|notify|listen|unlisten)\b/i;
+/** A CTE, an upsert whose `WHERE` is false, or a locking read whose rows an outer query or `OFFSET` discards. */
+const AFFECTS_UNCOUNTED_ROWS =
+  /^\(*with\b|\bdo update\b|\bfor (?:(?:no )?key )?(?:update|share)\b(?:.*(?:\)|\boffset\b)|(?<=\boffset\b.*))/;
+/** The usual claim of a job, `… WHERE id IN (SELECT … SKIP LOCKED)`, which counts each row that it locks. */
+const CLAIM =
+  /^(?:update|delete)\b(?!.*\boffset\b).*?\bwhere [\w.]+ ?(?:=|in) ?\(select\b.* skip locked(?: limit \S+)?\)(?: returning .*)?$/;
+const BEFORE_TRIGGER = /^create (?:or replace )?trigger \S+ before .*? on (?:\S+\.)?(\S+)/;
 const ROUTINE_NAME = /^create (?:or replace )?(?:function|procedure) (?:[^ (]+\.)?([^ (]+)/;
 
 /** Whether the statements may take a table lock that conflicts with reads or writes. */
@@ -114,10 +121,14 @@ export function parseSavepointCommand(sql: string): { readonly verb: string; rea
 export class Routines {
   /** The masked definitions by name. Overloads are concatenated. */
   readonly #definitions = new Map<string, string>();
+  /** The masked definitions of the `BEFORE` triggers. */
+  readonly #triggers: { readonly table: string; readonly code: string }[] = [];
 
   addDefinitions(sql: string): void {
     if (!/\b(?:function|procedure)\b/i.test(sql)) return;
     for (const code of maskStatements(sql)) {
+      const table = BEFORE_TRIGGER.exec(code)?.[1];
+      if (table !== undefined) this.#triggers.push({ table, code });
       const name = ROUTINE_NAME.exec(code)?.[1];
       if (name !== undefined) this.#definitions.set(name, `${code} ${this.#definitions.get(name) ?? ''}`);
     }
@@ -126,11 +137,24 @@ export class Routines {
   copy(): Routines {
     const copy = new Routines();
     for (const [name, text] of this.#definitions) copy.#definitions.set(name, text);
+    copy.#triggers.push(...this.#triggers);
     return copy;
   }
 
   isCalledBy(sql: string): boolean {
     return this.#findReachableRoutines(sql).length > 0;
+  }
+
+  /** Whether a statement may lock or write rows even though its command tag counts none. */
+  mayAffectUncountedRows(sql: string): boolean {
+    const [code = ''] = maskStatements(sql);
+    if ((AFFECTS_UNCOUNTED_ROWS.test(code) && !CLAIM.test(code)) || this.isCalledBy(sql)) return true;
+    // PostgreSQL locks a row before it calls a trigger, which may then cancel the change.
+    const table = /^(?:update|delete from) (?:only )?(?:\S+\.)?(\S+)/.exec(code)?.[1];
+    return this.#triggers
+      .filter((trigger) => trigger.table === table)
+      .flatMap((trigger) => [trigger.code, ...this.#findCalledRoutines(trigger.code)])
+      .some((definition) => /\breturn null\b|\bsuppress_redundant_updates_trigger\b/.test(definition));
   }
 
   /** Whether the statements may write or lock rows. Returns true when in doubt. */
