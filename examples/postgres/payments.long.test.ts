@@ -12,7 +12,9 @@ it('finds the duplicate payment after a lost COMMIT response, and reports the so
   );
   const { story: reportSteps } = await narrateRun(buggyScenario, trace.seed, trace);
   const text = formatStory(reportSteps, { members: trace.members, widthColumns: 2_000 });
-  expect(text).toMatch(/runs `COMMIT` on PostgreSQL \(\S*payments\.mjs:15,.*lost after its commit takes effect/);
+  expect(text).toMatch(
+    /runs `COMMIT` on PostgreSQL connection \d+ \(\S*payments\.mjs:15,.*lost after its commit takes effect/,
+  );
   expect(text).toMatch(/payments\.mjs:15 +await client\.query\('COMMIT'\)/);
   expect(text.match(/runs `INSERT INTO payments.*returns `INSERT 0 1` \(\S*payments\.mjs:28,/g)).toHaveLength(2);
 });

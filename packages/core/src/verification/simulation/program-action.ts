@@ -117,6 +117,8 @@ export type ProgramAction<Data = string> =
       readonly type: 'command';
       readonly target: string;
       readonly data: Data;
+      /** The number of the database connection that ran the statement. */
+      readonly connection?: number;
       /** The statement alone, if `data` also lists its parameters. Used to find it in the source code. */
       readonly statement?: string;
       readonly result?: string;

@@ -62,7 +62,6 @@ const COMMIT_DELAY_US = 500;
 const DEADLOCK_TIMEOUT_US = 1_000_000;
 
 const TERMINATED = fatalError('57P01', 'terminating connection due to administrator command');
-const CLOSED_CONNECTION_TARGET = 'the transaction of a connection that is gone';
 const SHARED_SESSION_REASON = 'the connections of the simulated PostgreSQL share one session';
 const UNSUPPORTED_TAGS = /^(?:PREPARE|DEALLOCATE|DISCARD ALL|CREATE DATABASE)/;
 
@@ -187,7 +186,12 @@ export class Server {
     this.#transactions.delete(session);
     if (transaction !== undefined) {
       if (transaction.status !== 'I')
-        this.#host.createCallSiteReporter()?.({ type: 'command', target: CLOSED_CONNECTION_TARGET, data: 'ROLLBACK' });
+        this.#host.createCallSiteReporter()?.({
+          type: 'command',
+          target: 'the closed PostgreSQL',
+          connection: session.pid,
+          data: 'ROLLBACK',
+        });
       this.#deferredTasks.push(() => this.#multiplexer.release(transaction));
     }
     if (transaction === this.#running) {
@@ -372,7 +376,7 @@ export class Server {
     session.clearWait();
     session.queueResponses(responses);
     if (statement !== null && (text !== '' || responses.some(({ type }) => type === 'E'))) {
-      request.reportAction?.(toReportedAction(statement, responses));
+      request.reportAction?.(toReportedAction(session, statement, responses));
     }
     return isReadyForQuery;
   }
@@ -418,7 +422,7 @@ export class Server {
     }
     transaction.isCommitting = willCommit(statement.text, transaction.status !== 'I' || transaction.hasBegun);
     if (!transaction.isCommitting || this.#pendingCommitFault !== 'before') return;
-    reportAction?.({ ...toReportedAction(statement, []), error: 'a lost connection' });
+    reportAction?.({ ...toReportedAction(transaction.session, statement, []), error: 'a lost connection' });
     this.#injectLostCommit(transaction.session, 'before');
   }
 
@@ -506,7 +510,7 @@ export class Server {
     session.pauseReason = 'lock';
     session.flush();
     if (session.lockWait === null) {
-      request.reportAction?.({ ...toReportedAction(statement, []), result: 'nothing yet: the lock is taken' });
+      request.reportAction?.({ ...toReportedAction(session, statement, []), result: 'nothing yet: the lock is taken' });
       const timeout = getWaitTimeout(blockedOn?.timeouts ?? timeouts);
       const cancelTimers =
         timeout === null ? [] : [this.#schedule(1_000 * timeout.ms, () => this.#endWait(session, timeout.error))];

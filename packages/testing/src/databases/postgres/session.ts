@@ -212,11 +212,11 @@ export class Session {
 }
 
 /** Describes a statement and its outcome for the run's failure report. */
-export function toReportedAction({ text, values }: Statement, responses: readonly Message[]) {
+export function toReportedAction({ pid }: Session, { text, values }: Statement, responses: readonly Message[]) {
   const formatValue = (value: Buffer | null): string => value?.toString() ?? 'null';
   const parameters = values.map((value, index) => `$${index + 1} = ${formatValue(value)}`).join(', ');
   const data = `${text.replace(/\s+/g, ' ').trim()}${parameters === '' ? '' : ` with ${parameters}`}`;
-  const action = { type: 'command', target: 'PostgreSQL', data, statement: text } as const;
+  const action = { type: 'command', target: 'PostgreSQL', connection: pid, data, statement: text } as const;
   const error = responses.find(({ type }) => type === 'E');
   if (error !== undefined)
     return { ...action, error: `${parseErrorFields(error)['C']} ${parseErrorFields(error)['M']}` };

@@ -298,7 +298,8 @@ function formatAction(
       }
       const result = deed.error ?? deed.result;
       const outcome = result === undefined ? '' : `, which ${deed.error === undefined ? 'returns' : 'fails with'} `;
-      return `runs ${formatData(deed.data)} on ${toPrintable(deed.target)}${outcome}${result === undefined ? '' : formatData(result)}`;
+      const connection = deed.connection === undefined ? '' : ` connection ${deed.connection}`;
+      return `runs ${formatData(deed.data)} on ${toPrintable(deed.target)}${connection}${outcome}${result === undefined ? '' : formatData(result)}`;
     }
     case 'mark':
       return `reaches ${formatData(deed.name)}`;
