@@ -31,6 +31,8 @@ export interface PostgresOptions {
    * Default: false.
    */
   readonly reliable?: boolean;
+  /** Whether the server starts with one `serializationFailure` fault pending. Meant for test bodies. Default: false. */
+  readonly serializationFailure?: boolean;
 }
 
 /** A PostgreSQL server, to be passed in the `hosts` option of `program`. */
@@ -39,6 +41,11 @@ export interface Postgres extends HostService {
    * Returns a fault that resets the connection during the next commit, either before or after the commit takes effect.
    */
   lostCommit(): FaultSource;
+  /**
+   * Returns a fault that fails one `COMMIT` with error 40001. It hits only a SERIALIZABLE transaction that has written
+   * and overlaps another SERIALIZABLE transaction.
+   */
+  serializationFailure(): FaultSource;
 }
 
 /** The libraries that PostgreSQL loads on demand. */
@@ -48,6 +55,7 @@ const DEFAULT_EXTENSIONS = ['citext', 'pgcrypto', 'uuid-ossp'];
 /** Tells the user which bugs a simulation with this server can miss. */
 const BLIND_SPOT =
   'PostgreSQL: the search cannot rule out races within one statement, races under SERIALIZABLE, or races and deadlocks after a transaction has written or locked rows, except by INSERT … VALUES or by UPDATE or SELECT … FOR with a unique key, on tables without triggers. docs/DATABASES.md has the exact rule.';
+const SERIALIZATION_FAILURE_COMMAND = 'failASerializableCommit';
 const LOST_COMMIT_COMMANDS: Readonly<Record<string, CommitFaultTiming>> = {
   resetTheConnectionBeforeTheNextCommit: 'before',
   resetTheConnectionAfterTheNextCommit: 'after',
@@ -58,11 +66,18 @@ const LOST_COMMIT_COMMANDS: Readonly<Record<string, CommitFaultTiming>> = {
  * `program` rejects with `MissingPackage`.
  */
 export function postgres(options: PostgresOptions = {}): Postgres {
-  const { schema = '', extensions = [], port = 5432, reliable = false, ...unknownOptions } = options;
+  const {
+    schema = '',
+    extensions = [],
+    port = 5432,
+    reliable = false,
+    serializationFailure = false,
+    ...unknownOptions
+  } = options;
   const [unknownOption] = Object.keys(unknownOptions);
   if (unknownOption !== undefined) {
     throwInvalidOptions(
-      `postgres has no option "${unknownOption}". Its options are schema, extensions, port and reliable.`,
+      `postgres has no option "${unknownOption}". Its options are schema, extensions, port, reliable and serializationFailure.`,
     );
   }
   if (!Number.isInteger(port) || port < 1 || port > 65_535)
@@ -73,6 +88,17 @@ export function postgres(options: PostgresOptions = {}): Postgres {
   let member = 0;
   /** The database on the current disk. Each run starts with a new disk, and so does a host after a `wipe` fault. */
   let storage: { readonly disk: object; readonly database: Database } | null = null;
+  /** Returns a fault that sends the server one of these commands. */
+  const createFault = (name: string, commands: readonly string[]): FaultSource => ({
+    name,
+    weight: 2,
+    plan: (_scene, randomInt) => {
+      if (member === 0)
+        throwInvalidOptions(`\`${name}\` has no server. Pass the server in the \`hosts\` option of \`program\`.`);
+      const command = { type: commands[randomInt(commands.length)] ?? '' };
+      return [{ afterUs: 0, act: { type: 'control', member, command } }];
+    },
+  });
   return {
     reliable,
     blindSpots: [BLIND_SPOT],
@@ -91,6 +117,8 @@ export function postgres(options: PostgresOptions = {}): Postgres {
       if (storage?.disk !== disk) storage = { disk, database: resetDatabase() };
       const server = new Server(host, storage.database);
       onControl(({ type }) => LOST_COMMIT_COMMANDS[type] && server.loseNextCommit(LOST_COMMIT_COMMANDS[type]));
+      onControl(({ type }) => type === SERIALIZATION_FAILURE_COMMAND && server.serializationFault.arm());
+      if (serializationFailure) server.serializationFault.arm();
       const { createServer } = load('node:net') as typeof net;
       const upgradeToTls = (plainSocket: net.Socket): tls.TLSSocket => {
         const { TLSSocket } = load('node:tls') as typeof tls;
@@ -98,20 +126,8 @@ export function postgres(options: PostgresOptions = {}): Postgres {
       };
       createServer({ allowHalfOpen: true }, (socket) => server.accept(socket, upgradeToTls)).listen(port);
     },
-    lostCommit: () => ({
-      name: 'lostCommit',
-      weight: 2,
-      plan: (_scene, randomInt) => {
-        if (member === 0)
-          throwInvalidOptions('`lostCommit` has no server. Pass the server in the `hosts` option of `program`.');
-        return [
-          {
-            afterUs: 0,
-            act: { type: 'control', member, command: { type: Object.keys(LOST_COMMIT_COMMANDS)[randomInt(2)] ?? '' } },
-          },
-        ];
-      },
-    }),
+    lostCommit: () => createFault('lostCommit', Object.keys(LOST_COMMIT_COMMANDS)),
+    serializationFailure: () => createFault('serializationFailure', [SERIALIZATION_FAILURE_COMMAND]),
   };
 }
 

@@ -25,6 +25,7 @@ import {
 import { isSerializationFailure, Multiplexer } from './multiplexer.ts';
 import { FAILING_EXECUTE, FAILING_QUERY, isNotification } from './replay.ts';
 import { Scheduler } from './scheduler.ts';
+import { SerializationFault } from './serialization-fault.ts';
 import { type ClientMessage, getCommandTags, Session, type Statement, toReportedAction } from './session.ts';
 import { queryRows, Settings, SqlError } from './settings.ts';
 import {
@@ -66,6 +67,7 @@ const SHARED_SESSION_REASON = 'the connections of the simulated PostgreSQL share
 const UNSUPPORTED_TAGS = /^(?:PREPARE|DEALLOCATE|DISCARD ALL|CREATE DATABASE)/;
 
 export class Server {
+  readonly serializationFault: SerializationFault;
   readonly #host: Host;
   readonly #database: Database;
   readonly #multiplexer: Multiplexer;
@@ -91,6 +93,7 @@ export class Server {
   constructor(host: Host, database: Database) {
     this.#host = host;
     this.#database = database;
+    this.serializationFault = new SerializationFault(host, this.#sessions, this.#transactions);
     const { engine, routines, customSettingNames } = database;
     const signal: Backends['signal'] = (target, isCancelOnly) =>
       this.#deferredTasks.push(() => (isCancelOnly ? this.#cancel(target) : this.#close(target, [TERMINATED])));
@@ -413,7 +416,7 @@ export class Server {
     return null;
   }
 
-  /** Runs before a statement: rejects unsupported features, and injects a pending lost-commit fault. */
+  /** Runs before a statement: rejects unsupported features, and injects pending faults. */
   #beforeStatement(transaction: Transaction, statement: Statement, { reportAction }: ClientMessage): void {
     const unsupported = findUnsupportedFeature(statement.text, this.#multiplexer.hasPreparedTransactions);
     if (unsupported !== undefined) {
@@ -421,6 +424,8 @@ export class Server {
       return this.#close(transaction.session, null);
     }
     transaction.isCommitting = willCommit(statement.text, transaction.status !== 'I' || transaction.hasBegun);
+    if (transaction.isCommitting && parseTransactionEnd(statement.text) === 'commit')
+      transaction.pendingFailure ??= this.serializationFault.beforeCommit(transaction);
     if (!transaction.isCommitting || this.#pendingCommitFault !== 'before') return;
     reportAction?.({ ...toReportedAction(transaction.session, statement, []), error: 'a lost connection' });
     this.#injectLostCommit(transaction.session, 'before');
@@ -463,6 +468,7 @@ export class Server {
     this.#running = null;
     this.#transactions.delete(session);
     session.releaseTransactionLocks();
+    this.serializationFault.onTransactionEnd(session);
     if (transaction.channels !== session.channels && !transaction.hasFailed) {
       session.channels = transaction.channels;
       // The engine listens on the channels of all connections.

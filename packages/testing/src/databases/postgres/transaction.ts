@@ -91,7 +91,7 @@ export class Transaction {
    * request, and covers every request.
    */
   preemptedBy: 'nothing' | 'urgent' | 'all' = 'nothing';
-  /** A serialization failure that occurred during replay. The transaction's next statement fails with this error. */
+  /** A serialization failure from a replay or a fault. The transaction's next statement fails with this error. */
   pendingFailure: Message | null = null;
   /** The open savepoints, each with the advisory locks held when it was created. */
   #savepoints: { readonly name: string; readonly locks: readonly Lock[] }[] = [];
