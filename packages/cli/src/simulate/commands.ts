@@ -129,7 +129,7 @@ function addHunt(program: Command, terminal: Terminal, setExitCode: (code: ExitC
     });
   withExitCodes(command, {
     0: 'no violation',
-    1: 'violation found, or an expected event never occurred in 100 or more seeds',
+    1: 'violation found, most seeds skipped, or an expected event never occurred in 100 or more seeds',
     2: 'the scenario could not run, or wrong usage',
   });
   const merge = command
@@ -140,7 +140,7 @@ function addHunt(program: Command, terminal: Terminal, setExitCode: (code: ExitC
     .action((files: string[]) => setExitCode(mergeParts(files, merge.optsWithGlobals<{ json?: boolean }>(), terminal)));
   withExitCodes(merge, {
     0: 'no violation',
-    1: 'violation found, or an event that the scenario expects never occurred',
+    1: 'violation found, most seeds skipped, or an event that the scenario expects never occurred',
     2: 'a shard is missing, unfinished or from another hunt; or wrong usage',
   });
 }

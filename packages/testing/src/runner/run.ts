@@ -18,9 +18,20 @@ import {
 } from '@polder/core/simulator';
 import { drive } from '../runtime/drive.ts';
 import type { AsyncProtocol } from '../runtime/protocol.ts';
+import { rejectIfMostlySkipped } from './skipped-seeds.ts';
 
-/** Runs many seeds sequentially. */
+/** Runs many seeds sequentially. Skips those that cannot be simulated, and throws `NotSimulated` if most cannot. */
 export async function run<Types extends ProtocolTypes>(
+  scenario: Scenario<Types>,
+  options: CampaignOptions,
+): Promise<CampaignReport> {
+  const report = await runSeedRange(scenario, options);
+  rejectIfMostlySkipped(report);
+  return report;
+}
+
+/** Runs a part of a campaign. The caller must check the merged report with `isMostlySkipped`. */
+export async function runSeedRange<Types extends ProtocolTypes>(
   scenario: Scenario<Types>,
   options: CampaignOptions,
 ): Promise<CampaignReport> {
@@ -50,7 +61,9 @@ export async function replay<Types extends ProtocolTypes>(
   trace: Trace,
   options: ReplayOptions = {},
 ): Promise<RunReport> {
-  return isAsynchronous(scenario) ? play(scenario, trace.seed, { trace }) : scenario.replay(trace, options);
+  if (!isAsynchronous(scenario)) return scenario.replay(trace, options);
+  const report = await play(scenario, trace.seed, { trace });
+  return report.skipReason === undefined ? report : { ...report, violation: null, unplayed: [report.skipReason] };
 }
 
 /** Makes a failing trace as small as possible. Throws `NothingToShrink` if it no longer fails. */

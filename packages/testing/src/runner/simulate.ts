@@ -107,6 +107,7 @@ export function simulate(body: () => unknown, options?: SimulateBodyOptions): Te
  * throws a `PolderError` with one of these codes:
  * - `RuleBroken`: a violation. The message has the seed, the steps that led to it, and a command to reproduce it.
  * - `NothingShown`: the result is inconclusive, because coverage was insufficient.
+ * - `NotSimulated`: most seeds were skipped, because they could not be simulated.
  * - `OutOfTime`: the test timed out.
  *
  * If the environment variable `POLDER_SEED` is set, only that seed runs. An attached debugger then stops before the
@@ -276,7 +277,10 @@ function checkCoverage(report: CampaignReport, { name }: TestInfo): void {
       : [`These faults never happened in ${seedCount}: ${unfiredFaults.join(', ')}.`]),
     ...vacuityWarnings(report),
   ];
-  if (undecided === seeds || (unreachedPoints.length > 0 && seeds >= MIN_SEEDS_FOR_COVERAGE)) {
+  if (
+    undecided + (report.skipped?.count ?? 0) >= seeds ||
+    (unreachedPoints.length > 0 && seeds >= MIN_SEEDS_FOR_COVERAGE)
+  ) {
     throw new PolderError('NothingShown', `No invariant was violated, but coverage is insufficient. ${gaps.join(' ')}`);
   }
   for (const gap of [...gaps, ...(report.evidence?.blindSpots ?? [])]) console.warn(`${name}: ${gap}`);
@@ -290,7 +294,8 @@ async function reproduceSeed(settings: Settings, test: TestInfo, seed: number): 
   const { scenario } = settings;
   const savedTrace = await loadFailingTrace(scenario, getTracePath(settings, test, seed));
   if (savedTrace !== null) return investigate(scenario, savedTrace, { forMs: 0 });
-  const { trace, violation } = await record(scenario, seed);
+  const { trace, violation, skipReason } = await record(scenario, seed);
+  if (skipReason !== undefined) throw new PolderError('NotSimulated', `Seed ${seed} has no verdict: ${skipReason}`);
   return violation === null ? null : saveAndShrink(settings, test, trace as Trace);
 }
 

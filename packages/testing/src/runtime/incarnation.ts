@@ -59,6 +59,8 @@ export interface RunState {
   readonly coverageCounts: Map<string, number>;
   /** Counts of the HTTP responses that clients received. Absent until the first response. */
   responses?: ResponseCounts;
+  /** Set if `NotSimulated` has ended the run. */
+  skipReason?: string;
   /** Traces the programs while a failure report is being recorded. The driver must call `tracer.end()`. */
   tracer?: Tracer;
 }
@@ -234,12 +236,11 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
       const { error, rule } = this.#failure;
       const location = (error instanceof Error && this.#options.whereOf?.(error)) || null;
       const description = error instanceof Error ? `${error.name}: ${error.message}`.trimEnd() : String(error);
-      throw new Violation(
-        rule,
-        `member ${member}: ${description}${location === null ? '' : ` (${location})`}`,
-        simulation.nowUs,
-        error,
-      );
+      const sentence = `member ${member}: ${description}${location === null ? '' : ` (${location})`}`;
+      // Libraries often wrap the errors that they catch.
+      if ([error, Object(error).cause].some((each) => Object(each).code === 'NotSimulated'))
+        this.#runState.skipReason = sentence;
+      throw new Violation(rule, sentence, simulation.nowUs, error);
     }
     this.#environment.onActivity?.(null);
     const responses = this.#pendingResponses;

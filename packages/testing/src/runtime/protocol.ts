@@ -140,6 +140,7 @@ function createRun<Request, State>(
     onUnreceived: (member, from, frame) => kernelHandlers[member]?.(from, frame),
     onWiped: () => {},
     responses: () => shared.responses,
+    skipReason: () => shared.skipReason,
     counts: () => Object.fromEntries(shared.coverageCounts),
     settled: (members) => options.settled?.(toStates(options.members, members)) ?? null,
     stateOf: (process: Process<ProgramStatus>) => (process instanceof Incarnation ? process.stateBytes() : null),

@@ -6,6 +6,7 @@ import {
   findUnfiredFaultSources,
   unreachedConditions,
 } from '@polder/core/simulation';
+import { isMostlySkipped } from '@polder/testing/internal';
 import { formatCount, pluralize } from '../../format-count.ts';
 import { formatCounters, formatFaultCounts, getFaultLabel } from '../labels.ts';
 import { drawRun, formatFrames } from '../picture.ts';
@@ -33,6 +34,11 @@ export const MIN_SEEDS_FOR_COVERAGE = 100;
 /** Returns the expected events that never occurred, if the campaign had enough seeds. */
 export function findMissedExpectations(report: CampaignReport): readonly string[] {
   return report.seeds >= MIN_SEEDS_FOR_COVERAGE ? unreachedConditions(report) : [];
+}
+
+/** Whether a whole campaign fails even without a violation, because it covered too little. */
+export function lacksCoverage(report: CampaignReport): boolean {
+  return isMostlySkipped(report) || findMissedExpectations(report).length > 0;
 }
 
 export function formatHuntJson(result: HuntResult): string {
@@ -178,6 +184,7 @@ export function formatProgress(
     ...(expectedEventCount === 0
       ? []
       : [`seen ${expectedEventCount - unreachedConditions(report).length}/${expectedEventCount}`]),
+    ...(report.skipped === undefined ? [] : [`${formatCount(report.skipped.count)} skipped`]),
     report.violations.length === 0 ? 'no violation' : pluralize(report.violations.length, 'violation'),
   ];
   const progressPrefix = showBar
@@ -186,7 +193,10 @@ export function formatProgress(
   return progressPrefix + parts.join('  ');
 }
 
-function formatVerdict({ scenario, seeds, violations }: CampaignReport): string {
+function formatVerdict(report: CampaignReport): string {
+  const { scenario, seeds, violations } = report;
+  if (isMostlySkipped(report))
+    return `${scenario}: ${pluralize(seeds, 'seed')}, no verdict, because most were not simulated`;
   const outcome = violations.length === 0 ? 'no violation' : pluralize(violations.length, 'violation');
   const details = violations.length === 0 ? '' : `: ${formatViolations(violations)}`;
   return `${scenario}: ${pluralize(seeds, 'seed')}, ${outcome}${details}`;

@@ -13,13 +13,13 @@ import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-t
 import { Campaign } from './campaign.ts';
 import { Findings, firstPerRule, reportPath, type SavedFinding, writeReportPage } from './findings.ts';
 import {
-  findMissedExpectations,
   formatFinding,
   formatHuntJson,
   formatHuntSummary,
   formatProgress,
   type HuntProgress,
   type HuntResult,
+  lacksCoverage,
 } from './hunt-text.ts';
 import { formatMergeAdvice, type Part, type PartSelector, partResultPath, resolvePart } from './part.ts';
 import { assertSameCampaign, type CampaignProgress, readResumeFile, writeResumeFile } from './resume-file.ts';
@@ -42,7 +42,7 @@ export interface HuntFlags extends ScenarioFlags {
 }
 
 /**
- * Returns 1 if there is a violation or an expected event never occurred, and 0 otherwise. Throws a `CommandError` if
+ * Returns 1 if there is a violation or the coverage is insufficient, and 0 otherwise. Throws a `CommandError` if
  * the hunt cannot run.
  */
 export async function hunt(flags: HuntFlags, terminal: Terminal, signal: AbortSignal): Promise<ExitCode> {
@@ -59,8 +59,8 @@ export async function hunt(flags: HuntFlags, terminal: Terminal, signal: AbortSi
   terminal.data(flags.json === true ? formatHuntJson(result) : formatHuntSummary(result));
   if (shard !== undefined) terminal.progress(formatMergeAdvice(shard, flags));
   // Coverage is not checked per shard: an expected event may occur only in other shards.
-  const missedEvents = shard === undefined ? findMissedExpectations(result.report) : [];
-  return result.report.violations.length > 0 || missedEvents.length > 0 ? ExitCode.failure : ExitCode.ok;
+  const isInconclusive = shard === undefined && lacksCoverage(result.report);
+  return result.report.violations.length > 0 || isInconclusive ? ExitCode.failure : ExitCode.ok;
 }
 
 class Hunt {

@@ -8,7 +8,7 @@ import { pluralize } from '../../format-count.ts';
 import { polderCommand, shellQuote } from '../../shell-command.ts';
 import type { Terminal } from '../../terminal.ts';
 import { splitFlags } from '../scenarios.ts';
-import { findMissedExpectations, formatHuntJson, formatHuntSummary, type HuntResult } from './hunt-text.ts';
+import { formatHuntJson, formatHuntSummary, type HuntResult, lacksCoverage } from './hunt-text.ts';
 import type { Part } from './part.ts';
 import { type ResumeFile, readResumeFile } from './resume-file.ts';
 
@@ -54,7 +54,7 @@ export function mergeParts(paths: readonly string[], flags: { readonly json?: bo
   if (violations.length > 0) return ExitCode.failure;
   const { repeated: _, ...blockingProblems } = problems;
   if (Object.values(blockingProblems).some((list) => list.length > 0)) return ExitCode.unknown;
-  return findMissedExpectations(result.report).length > 0 ? ExitCode.failure : ExitCode.ok;
+  return lacksCoverage(result.report) ? ExitCode.failure : ExitCode.ok;
 }
 
 function readPart(path: string): PartFile {

@@ -1,7 +1,8 @@
 /** Runs a job on the current thread. */
 import { assert, defined, unreachable } from '@polder/core';
 import { BUGS, type Bug, detect, emptyReport } from '@polder/core/simulation';
-import { investigate, record, run } from '@polder/testing';
+import { investigate, record } from '@polder/testing';
+import { runSeedRange } from '@polder/testing/internal';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { replayTrace } from '../replay/play.ts';
 import { loadScenario } from '../scenarios.ts';
@@ -48,7 +49,7 @@ async function runSeeds({ source, from, seeds: count }: Job<'seeds'>): Promise<R
     return violation === null;
   };
   try {
-    return await run(scenario, { from, seeds: count, onSeed });
+    return await runSeedRange(scenario, { from, seeds: count, onSeed });
   } catch (error) {
     // The user can fix a `PolderError`. Any other error is a bug, so include its stack trace.
     const isUserError = error instanceof Error && error.name === 'PolderError';

@@ -235,6 +235,8 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
   counts(): Readonly<Record<string, number>>;
   /** Counts the HTTP responses that clients received, by route and status. */
   responses?(): ResponseCounts | undefined;
+  /** Returns the limit of the simulator that ended the run, if one did. */
+  skipReason?(): string | undefined;
   /**
    * Returns null if the running members are idle and agree, or else a description of what is missing. Called after the
    * fault phase.

@@ -104,6 +104,12 @@ function getRejectedCallWarnings(counts: CampaignReport['counts']): string[] {
       ];
 }
 
+function getSkipWarnings({ seeds, skipped }: CampaignReport): string[] {
+  if (skipped === undefined) return [];
+  const { count, firstSeed, reason } = skipped;
+  return [`Skipped ${count} of ${seeds} seeds, which could not be simulated. Seed ${firstSeed}: ${reason}`];
+}
+
 /** With fewer mutated responses than this, all of them may go undetected by chance. */
 const MIN_MUTATIONS = 4;
 
@@ -111,7 +117,11 @@ const MIN_MUTATIONS = 4;
 export function vacuityWarnings(report: CampaignReport): readonly string[] {
   checkArgument(OBJECT, report, 'report', 'vacuityWarnings(scenario.run({ seeds: 100 }))');
   const { tried, noticed } = report.evidence?.alterations ?? { tried: 0, noticed: 0 };
-  const warnings = [...getResponseWarnings(report.responses ?? {}), ...getRejectedCallWarnings(report.counts ?? {})];
+  const warnings = [
+    ...getSkipWarnings(report),
+    ...getResponseWarnings(report.responses ?? {}),
+    ...getRejectedCallWarnings(report.counts ?? {}),
+  ];
   if (tried < MIN_MUTATIONS || noticed > 0) return warnings;
   return [
     ...warnings,

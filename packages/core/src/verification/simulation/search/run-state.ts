@@ -217,6 +217,11 @@ export interface RunReport {
   /** Names of the `sometimes` conditions (coverage goals) that this run reached. */
   readonly seen: readonly string[];
   readonly violation: TracedViolation | null;
+  /**
+   * Why the run could not be simulated to its end. Its `violation` is then no fault of the program, and a campaign
+   * drops it.
+   */
+  readonly skipReason?: string;
   /** Why a check could not decide, or null. */
   readonly unknown: string | null;
   readonly history: readonly HistoryEvent[];

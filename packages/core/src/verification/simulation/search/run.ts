@@ -569,7 +569,10 @@ export class Run<Types extends ProtocolTypes> {
       events: simulation.events,
       simulatedUs: simulation.nowUs,
       counts: simulation.protocolRun.counts(),
-      ...omitUndefined({ responses: simulation.protocolRun.responses?.() }),
+      ...omitUndefined({
+        responses: simulation.protocolRun.responses?.(),
+        skipReason: simulation.protocolRun.skipReason?.(),
+      }),
       ...(simulation.protocol.answersAll === true && { unanswered: this.#state.unanswered }),
       faults: this.#state.faults,
       operations: this.#state.operations,

@@ -56,9 +56,11 @@ export function* runWithSelfTests<Types extends ProtocolTypes>(
     },
   };
   const { protocol } = run.simulation;
-  const report = run.report();
+  const runReport = run.report();
+  const isSkipped = runReport.skipReason !== undefined;
+  const report = isSkipped ? { ...runReport, violation: null, counts: {} } : runReport;
   const { violation, unknown, history } = report;
-  const isSelfTest = isSelfTestSeed(seed);
+  const isSelfTest = isSelfTestSeed(seed) && !isSkipped;
   const checkedProperties = listCheckedProperties(spec, protocol);
   // Always rerun a failing seed, because a violation can be explained only if it is reproducible.
   const difference = isSelfTest || violation !== null ? yield* rerunAndCompare(spec, report) : null;

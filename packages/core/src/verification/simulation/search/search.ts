@@ -44,6 +44,8 @@ export interface CampaignReport {
   readonly undecided: number;
   /** The lowest undecided seed, and why its history could not be decided. */
   readonly firstUndecided?: { readonly seed: number; readonly reason: string };
+  /** How many of the seeds could not be simulated, with the lowest one and its reason. Absent if there were none. */
+  readonly skipped?: { readonly count: number; readonly firstSeed: number; readonly reason: string };
   readonly events: number;
   readonly simulatedUs: number;
   /** The protocol's own counters, summed over all seeds. */
@@ -175,6 +177,7 @@ export function toCampaignReport<Types extends ProtocolTypes>(spec: Spec<Types>,
     violations: run.violation === null ? [] : [{ seed: run.seed, ...run.violation }],
     undecided: run.unknown === null ? 0 : 1,
     ...(run.unknown === null ? {} : { firstUndecided: { seed: run.seed, reason: run.unknown } }),
+    ...(run.skipReason === undefined ? {} : { skipped: { count: 1, firstSeed: run.seed, reason: run.skipReason } }),
     events: run.events,
     simulatedUs: run.simulatedUs,
     counts: run.counts,
@@ -195,9 +198,11 @@ export function addReports(a: CampaignReport, b: CampaignReport): CampaignReport
   // A scenario error occurs in many seeds, but is reported only once.
   const reportedScenarioErrors = new Set(a.violations.flatMap(({ rule, ofScenario }) => (ofScenario ? [rule] : [])));
   const [firstUndecided] = [a, b].flatMap((part) => part.firstUndecided ?? []).sort((x, y) => x.seed - y.seed);
+  const [firstSkipped] = [a, b].flatMap((part) => part.skipped ?? []).sort((x, y) => x.firstSeed - y.firstSeed);
   return {
     ...omitUndefined({
       firstUndecided,
+      skipped: firstSkipped && { ...firstSkipped, count: (a.skipped?.count ?? 0) + (b.skipped?.count ?? 0) },
       responses: (a.responses ?? b.responses) && addResponses(a.responses ?? {}, b.responses ?? {}),
       evidence: evidence ?? a.evidence ?? b.evidence,
       struck: a.struck && b.struck && sumCounts(a.struck, b.struck),
