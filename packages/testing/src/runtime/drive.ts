@@ -44,7 +44,7 @@ let previousRun: Promise<unknown> = Promise.resolve();
 
 /** The run to execute; see `Trial` in @polder/core. */
 interface RunPlan<Types extends ProtocolTypes> {
-  /** Creates the run. Called a second time if the run must be repeated on the slow path. */
+  /** Creates the run. Called a second time if the run must be repeated. */
   readonly begin: () => Run<Types>;
   /** The maximum number of events. Default: no limit. */
   readonly events?: number;
@@ -54,11 +54,34 @@ interface RunPlan<Types extends ProtocolTypes> {
 export function drive<Types extends ProtocolTypes>({ begin, events }: RunPlan<Types>): Promise<Run<Types>> {
   const finishedRun = previousRun.then(async () => {
     const run = begin();
-    if (!getRunState(run).onlyPromises) return runSlowPath(run, events);
+    if (!getRunState(run).onlyPromises) return runWithPauseFallback(run, begin, events);
     return (await tryFastPath(run, events)) ? run : diagnose(begin(), events);
   });
   previousRun = finishedRun.catch(() => {});
   return finishedRun;
+}
+
+/**
+ * Keeps the simulator's own pauses from causing a violation. A program that is tested with faults must tolerate slow
+ * servers. Any other program gets long pauses only if the run cannot be simulated without them, and then only a pass
+ * counts.
+ */
+async function runWithPauseFallback<Types extends ProtocolTypes>(
+  run: Run<Types>,
+  begin: () => Run<Types>,
+  maxEvents?: number,
+): Promise<Run<Types>> {
+  const runState = getRunState(run);
+  if (run.spec.faults.sources.length > 0) runState.longPauses = 'allowed';
+  await runSlowPath(run, maxEvents);
+  if (runState.skipReason === undefined || runState.longPauses !== 'denied') return run;
+  const fallback = begin();
+  const fallbackState = getRunState(fallback);
+  fallbackState.longPauses = 'allowed';
+  const { violation } = await runSlowPath(fallback, maxEvents);
+  if (violation !== null)
+    fallbackState.skipReason ??= `${runState.skipReason} With longer pauses of the server, which may be the cause, the run fails: ${violation.sentence}`;
+  return fallback;
 }
 
 /** The fast path. Returns false if something happened that only the slow path can locate or diagnose. */
@@ -118,9 +141,11 @@ async function runSteps<Types extends ProtocolTypes>(
   maxEvents = Number.POSITIVE_INFINITY,
 ): Promise<void> {
   const runState = getRunState(run);
+  // After a denied pause, only the end of the run shows whether the fallback replaces it.
+  const isWithinLimit = (): boolean => run.simulation.events < maxEvents || runState.longPauses === 'denied';
   Reflect.set(globalThis, CURRENT_SIMULATION, run.simulation);
   try {
-    while (runState.strayCallDescription === null && run.simulation.events < maxEvents && run.step()) {
+    while (runState.strayCallDescription === null && isWithinLimit() && run.step()) {
       for (
         let incarnation = runState.runnableIncarnations.shift();
         incarnation !== undefined;

@@ -81,6 +81,11 @@ export interface Host {
   mark(name: string): void;
   /** Counts a call to an unsupported API, for the campaign summary. */
   countUnsupportedCall(apiName: string): void;
+  /**
+   * Whether a simulated server may delay a request for longer than a real one would, in order to avoid `NotSimulated`.
+   * If it may not and the run ends with `NotSimulated`, the run is repeated with permission.
+   */
+  requestLongPause(): boolean;
   /** Counts an HTTP response that a client got, for the campaign summary. */
   countResponse(route: string, status: number): void;
   /**

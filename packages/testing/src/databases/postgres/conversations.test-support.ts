@@ -28,11 +28,14 @@ export async function createConversationRunner(
     members: 1,
     hosts: { db },
     operation: () => null,
-    env: () => ({ PGHOST: 'db', PGUSER: 'postgres', ...env }),
+    env: () => {
+      // The simulator may repeat a run.
+      lines = [];
+      return { PGHOST: 'db', PGUSER: 'postgres', ...env };
+    },
     print: (line) => void lines.push(line.replace(/^[\d.]+ ms, member 1: /, '')),
   });
   return async (title, { sql = '', seed = 1, faults = [], returnsReport = false } = {}) => {
-    lines = [];
     env = { CONVERSATION: title, SQL: sql };
     const budget = { damagedMembers: 1, driftPpm: 500 };
     const conversationScenario = scenario({ replicas, budget, faultPhaseUs: seconds(10) }).faults(...faults);

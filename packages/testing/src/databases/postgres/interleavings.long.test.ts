@@ -115,7 +115,11 @@ async function createSimulator() {
     hosts: {
       db: {
         ...db,
-        start: (node) => db.start({ ...node, host: { ...node.host, createCallSiteReporter: () => recordAction } }),
+        start: (node) => {
+          // The simulator may repeat a run.
+          run = { plan: run.plan, waits: 0, order: new Set(), lines: [] };
+          return db.start({ ...node, host: { ...node.host, createCallSiteReporter: () => recordAction } });
+        },
       },
     },
     operation: () => null,
@@ -123,7 +127,7 @@ async function createSimulator() {
     print: (line) => void run.lines.push(line.replace(/^[\d.]+ ms, member 1: /, '')),
   });
   return async (plan: readonly Statement[][], seed: number) => {
-    run = { plan: JSON.stringify(plan), waits: 0, order: new Set(), lines: [] };
+    run.plan = JSON.stringify(plan);
     const { violation } = await play(scenario({ replicas, faultPhaseUs: seconds(20) }), seed);
     const outcomes = new Map(run.lines.map((line) => [line.replace(/ .*/, ''), line.replace(/^\S* /, '')]));
     return { order: [...run.order], waits: run.waits, outcomes, violation };

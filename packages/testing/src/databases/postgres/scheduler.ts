@@ -19,7 +19,7 @@ import { isStep, type LogEntry, pruneQueries, type Transaction } from './transac
 
 /** The idle time after which a transaction counts as stalled. Also the maximum wait of an urgent request. */
 const STALL_US = 10_000;
-/** The maximum wait of a non-urgent request. */
+/** The maximum wait of a non-urgent request, if the host allows long pauses. */
 const MAX_WRITE_WAIT_US = 100_000;
 /**
  * A fragile transaction is one that may not be resumable. It is pre-empted only after it has been idle for
@@ -124,10 +124,12 @@ export class Scheduler {
           (request.mayWrite || transaction === engineHolder) &&
           !this.#yieldsTo(transaction, request),
       );
-      const dueUs = Math.max(
+      let dueUs = Math.max(
         0,
         ...requestBlockers.map((transaction) => this.#preemptibleAtUs(transaction, request, transaction === running)),
       );
+      const shortPauseEndUs = request.queuedAtUs + STALL_US;
+      if (dueUs > shortPauseEndUs && !this.#host.requestLongPause()) dueUs = shortPauseEndUs;
       if (dueUs <= this.#host.nowUs()) return session;
       delayUs = Math.min(delayUs, dueUs - this.#host.nowUs());
     }
