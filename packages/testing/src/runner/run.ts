@@ -16,9 +16,13 @@ import {
   type Spec,
   type Trace,
 } from '@polder/core/simulator';
-import { drive } from '../runtime/drive.ts';
+import { drive, getRunState } from '../runtime/drive.ts';
 import type { AsyncProtocol } from '../runtime/protocol.ts';
+import { BlindSpotLocator } from './blind-spots.ts';
 import { rejectIfMostlySkipped } from './skipped-seeds.ts';
+
+/** Kept per scenario, because `polder hunt` runs a campaign as many short ranges. */
+const locators = new WeakMap<object, BlindSpotLocator>();
 
 /** Runs many seeds sequentially. Skips those that cannot be simulated, and throws `NotSimulated` if most cannot. */
 export async function run<Types extends ProtocolTypes>(
@@ -36,15 +40,27 @@ export async function runSeedRange<Types extends ProtocolTypes>(
   options: CampaignOptions,
 ): Promise<CampaignReport> {
   if (!isAsynchronous(scenario)) return scenario.run(options);
-  const trials = campaign(toAsyncSpec(scenario.spec), options);
+  const spec = toAsyncSpec(scenario.spec);
+  const seedsByNote = new Map<string, number>();
+  const trials = campaign(spec, options);
   let next = trials.next();
   while (next.done !== true) {
     next = await drive(next.value).then(
-      (finishedRun) => trials.next(finishedRun),
+      (finishedRun) => {
+        for (const note of getRunState(finishedRun).blindSpots.keys())
+          seedsByNote.set(note, finishedRun.simulation.seed);
+        return trials.next(finishedRun);
+      },
       (error) => trials.throw(error),
     );
   }
-  return next.value;
+  const report = next.value;
+  const { evidence, violations } = report;
+  if (evidence === undefined || violations.length > 0 || seedsByNote.size === 0) return report;
+  const locator = locators.get(scenario) ?? new BlindSpotLocator();
+  locators.set(scenario, locator);
+  const blindSpots = [...(evidence.blindSpots ?? []), ...(await locator.locate(spec, seedsByNote))];
+  return { ...report, evidence: { ...evidence, blindSpots } };
 }
 
 /** Runs one seed and records it. The report contains the trace. */

@@ -169,7 +169,7 @@ async function runSteps<Types extends ProtocolTypes>(
   }
 }
 
-function getRunState<Types extends ProtocolTypes>({ simulation }: Run<Types>): RunState {
+export function getRunState<Types extends ProtocolTypes>({ simulation }: Run<Types>): RunState {
   return (simulation.protocolRun as AsyncRun<Types>).shared;
 }
 

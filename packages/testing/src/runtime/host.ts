@@ -86,6 +86,8 @@ export interface Host {
    * If it may not and the run ends with `NotSimulated`, the run is repeated with permission.
    */
   requestLongPause(): boolean;
+  /** Notes for the campaign summary what the run could not try because of an SQL statement. */
+  noteBlindSpot(note: string, statement: string): void;
   /** Counts an HTTP response that a client got, for the campaign summary. */
   countResponse(route: string, status: number): void;
   /**

@@ -57,6 +57,8 @@ export interface RunState {
   strayCallDescription: string | null;
   /** The number of visits to each named coverage point. */
   readonly coverageCounts: Map<string, number>;
+  /** The notes of `Host.noteBlindSpot`, each with its statement. */
+  readonly blindSpots: Map<string, string>;
   /** Counts of the HTTP responses that clients received. Absent until the first response. */
   responses?: ResponseCounts;
   /** Set if `NotSimulated` has ended the run. */
@@ -401,6 +403,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
           coverageCounts.set(name, (coverageCounts.get(name) ?? 0) + 1);
       },
       requestLongPause: () => (this.#runState.longPauses ??= 'denied') === 'allowed',
+      noteBlindSpot: (note, statement) => void this.#runState.blindSpots.set(note, statement),
       countResponse: (route, status) => {
         this.#runState.responses = addResponses(this.#runState.responses ?? {}, { [route]: { [status]: 1 } });
       },

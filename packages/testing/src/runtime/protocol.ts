@@ -102,6 +102,7 @@ export function programs<Request = ClientOperation, State = unknown>(
         active: null,
         strayCallDescription: null,
         coverageCounts: new Map(),
+        blindSpots: new Map(),
       };
       return { ...protocol, frameKinds: kinds.names, begin: () => createRun(options, shared) };
     },

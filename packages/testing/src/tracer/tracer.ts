@@ -103,6 +103,8 @@ export class Tracer {
   readonly #pendingCauses = new Map<TracedIncarnation, number>();
   /** The last action of each incarnation. */
   readonly #lastActions = new Map<TracedIncarnation, number>();
+  /** The SQL statements with their source lines, by action number. */
+  readonly #statements = new Map<number, { readonly statement: string; readonly lines: readonly SourceLine[] }>();
   readonly #redisDecoder = new RespDecoder();
   readonly #promises = new WeakMap<object, PromiseInfo>();
   /** The source lines that the running promise reaction continues from, or null outside reactions. */
@@ -199,6 +201,7 @@ export class Tracer {
     // the task that wrote them to the socket.
     for (const { actionNumber, statement } of unattributed.splice(0).slice(-1)) {
       const lines = this.#sourceLines.locateStatement(statement, waiter.lines);
+      this.#statements.set(actionNumber, { statement, lines });
       this.#incarnation?.report({ type: 'attributed', number: actionNumber, operation: waiter.task.operation, lines });
     }
   }
@@ -228,11 +231,17 @@ export class Tracer {
 
   #onStatement(callSite: CallSite, command: Extract<RawAction, { type: 'command' }>): void {
     const { statement = Buffer.from(command.data).toString(), ...action } = command;
-    const actionNumber = this.report(
-      { ...callSite, lines: this.#sourceLines.locateStatement(statement, callSite.lines) },
-      action,
-    );
+    const lines = this.#sourceLines.locateStatement(statement, callSite.lines);
+    const actionNumber = this.report({ ...callSite, lines }, action);
+    this.#statements.set(actionNumber, { statement, lines });
     callSite.task.unattributedStatements?.push({ actionNumber, statement });
+  }
+
+  /** Returns the source line of each execution of an SQL statement so far. */
+  findStatementLines(sql: string): SourceLine[] {
+    return [...this.#statements.values()].flatMap(({ statement, lines }) =>
+      statement === sql ? lines.slice(0, 1) : [],
+    );
   }
 
   /** Reports an uncaught error. */

@@ -135,23 +135,29 @@ export class Multiplexer {
   }
 
   /**
-   * Whether concurrent writes cannot affect a replay of the running transaction. It must have only replay-safe statements
-   * (see `replay-safe-statements.ts`), on tables without triggers or rules. Always false under SERIALIZABLE, where a replay
-   * may hit new conflicts.
+   * Returns the statements of the running transaction whose replay concurrent writes could affect, or null if there is
+   * no such risk. That requires replay-safe statements (see `replay-safe-statements.ts`), on tables without triggers or
+   * rules, and not under SERIALIZABLE, where a replay may hit new conflicts. The list is empty if the cause is the
+   * transaction as a whole.
    */
-  isReplaySafe(transaction: Transaction): boolean {
+  findUnsafeStatements(transaction: Transaction): string[] | null {
     const { log, status, hasCommittedMidway, firstUnsyncedIndex } = transaction;
     if (status !== 'T' || hasCommittedMidway || firstUnsyncedIndex < log.length || hasCursor(log) || !log.some(isQuery))
-      return false;
-    const requiredKeys = log
-      .filter(isStep)
-      .map(({ text, responses }) =>
-        responses.some(({ type }) => type === 'E') ? null : getRequiredKeys(text, this.#routines),
-      );
-    if (requiredKeys.includes(null) || String(this.#query('show transaction_isolation')) === 'serializable')
-      return false;
+      return [];
+    const steps = log.filter(isStep).map(({ text, mayWrite, responses }) => ({
+      text,
+      mayWrite,
+      requiredKeys: responses.some(({ type }) => type === 'E') ? null : getRequiredKeys(text, this.#routines),
+    }));
+    const unsafeSteps = steps.filter(({ requiredKeys }) => requiredKeys === null);
+    if (unsafeSteps.length > 0) return unsafeSteps.map(({ text }) => text);
+    if (String(this.#query('show transaction_isolation')) === 'serializable') return [];
     const keys = this.#query('select * from polder_keys()')[0]?.[0];
-    return keys != null && requiredKeys.flat().every((key) => JSON.parse(keys).includes(key));
+    if (keys == null) return steps.filter(({ mayWrite }) => mayWrite).map(({ text }) => text);
+    const keylessSteps = steps.filter(({ requiredKeys }) =>
+      requiredKeys?.some((key) => !JSON.parse(keys).includes(key)),
+    );
+    return keylessSteps.length === 0 ? null : keylessSteps.map(({ text }) => text);
   }
 
   /** Whether a write by another transaction would make this transaction impossible to resume. */

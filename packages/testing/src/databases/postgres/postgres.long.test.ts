@@ -2,10 +2,9 @@
  * Tests the simulated PostgreSQL server. A *conversation* is a named client script in conversations.fixture.mjs.
  * Running one returns the lines that it printed.
  */
-import { type FaultSource, scenario, seconds } from '@polder/core/simulation';
+import { type FaultSource, seconds } from '@polder/core/simulation';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { program } from '../../node/program.ts';
-import { run } from '../../runner/run.ts';
 import { CONVERSATIONS_FIXTURE, createConversationRunner } from './conversations.test-support.ts';
 import { type Postgres, postgres } from './postgres.ts';
 
@@ -222,12 +221,6 @@ it('reports the source line of a query that waits for a lock', async () => {
   const [, line] = /runs `update items set n = \$1.*the lock is taken` \(.*?:(\d+)\)/.exec(report) ?? [];
   expect(report).toMatch(new RegExp(`:${line} +await pool.query`));
   expect(report).not.toMatch(/bytes|\\0/);
-});
-
-it("the run's report lists the races that the simulation cannot find", async () => {
-  const replicas = await program(CONVERSATIONS_FIXTURE, { members: 1, hosts: { db }, operation: () => null });
-  const { evidence } = await run(scenario({ replicas, faultPhaseUs: seconds(0.1) }), { seeds: 2 });
-  expect(evidence?.blindSpots).toEqual([expect.stringContaining('races under SERIALIZABLE')]);
 });
 
 it('rejects invalid options with a descriptive error', async () => {

@@ -52,9 +52,6 @@ export interface Postgres extends HostService {
 const LIBRARIES = ['plpgsql', 'dict_snowball'];
 /** Extensions that ORMs create when they connect. */
 const DEFAULT_EXTENSIONS = ['citext', 'pgcrypto', 'uuid-ossp'];
-/** Tells the user which bugs a simulation with this server can miss. */
-const BLIND_SPOT =
-  'PostgreSQL: the search cannot rule out races within one statement, races under SERIALIZABLE, or races and deadlocks after a transaction has written or locked rows, except by INSERT … VALUES or by UPDATE or SELECT … FOR with a unique key, on tables without triggers. docs/DATABASES.md has the exact rule.';
 const SERIALIZATION_FAILURE_COMMAND = 'failASerializableCommit';
 const LOST_COMMIT_COMMANDS: Readonly<Record<string, CommitFaultTiming>> = {
   resetTheConnectionBeforeTheNextCommit: 'before',
@@ -101,7 +98,6 @@ export function postgres(options: PostgresOptions = {}): Postgres {
   });
   return {
     reliable,
-    blindSpots: [BLIND_SPOT],
     prepare: async (memberId) => {
       if (member !== 0 && member !== memberId) {
         throwInvalidOptions(

@@ -15,7 +15,7 @@ import { getRequiredKeys } from './replay-safe-statements.ts';
 import type { Session } from './session.ts';
 import { fingerprintSql } from './sql-script.ts';
 import { beginsTransaction, type Routines } from './sql-text.ts';
-import { isStep, type LogEntry, pruneQueries, type Transaction } from './transaction.ts';
+import { isQuery, isStep, type LogEntry, pruneQueries, type Transaction } from './transaction.ts';
 
 /** The idle time after which a transaction counts as stalled. Also the maximum wait of an urgent request. */
 const STALL_US = 10_000;
@@ -37,6 +37,7 @@ const LONG_LOG_ENTRIES = 200;
  * statement.
  */
 const REACTION_WINDOW_US = 3_000;
+const MAX_NOTED_CHARACTERS = 200;
 
 /** A connection's pending messages, which are waiting for the engine. */
 interface Request {
@@ -47,8 +48,8 @@ interface Request {
    * it could never observe another transaction's locks.
    */
   readonly isUrgent: boolean;
-  /** Whether everything that the request adds to the log is safe to replay. */
-  readonly isReplaySafe: boolean;
+  /** The statements that the request adds to the log, and that are not safe to replay. */
+  readonly unsafeStatements: readonly string[];
 }
 
 export class Scheduler {
@@ -64,11 +65,13 @@ export class Scheduler {
    * clients of a correct program would time out.
    */
   readonly #stallPoints = new Set<string>();
+  /** The statements that have been reported as blind spots. */
+  readonly #notedStatements = new Set<string>();
   #lastAdmissionUs = 0;
-  /** Caches whether each transaction is replay-safe. A result is valid while `entry` is the transaction's last log entry. */
+  /** Caches `Multiplexer.findUnsafeStatements`. A result is valid while `entry` is the transaction's last log entry. */
   readonly #classifications = new WeakMap<
     Transaction,
-    { readonly entry: LogEntry | undefined; readonly isReplaySafe: boolean }
+    { readonly entry: LogEntry | undefined; readonly unsafeStatements: readonly string[] | null }
   >();
   /** Whether replay-safe transactions yield in this run. Chosen randomly on first use. */
   #isYieldingEnabled: boolean | null = null;
@@ -99,9 +102,11 @@ export class Scheduler {
       statements.some((text) => this.#routines.usesNonBlockingLocks(text)) ||
       hasShortTimeout(session, [...pruneQueries(transaction?.log ?? []).map(({ sql }) => sql), ...statements]);
     const isAutocommit = transaction === undefined && !statements.some(beginsTransaction);
-    const isReplaySafe = isAutocommit || statements.every((text) => getRequiredKeys(text, this.#routines) !== null);
+    const unsafeStatements = isAutocommit
+      ? []
+      : statements.filter((text) => getRequiredKeys(text, this.#routines) === null);
     const queuedAtUs = this.#queue.get(session)?.queuedAtUs ?? this.#host.nowUs();
-    this.#queue.set(session, { queuedAtUs, mayWrite, isUrgent, isReplaySafe });
+    this.#queue.set(session, { queuedAtUs, mayWrite, isUrgent, unsafeStatements });
   }
 
   remove(session: Session): void {
@@ -131,6 +136,7 @@ export class Scheduler {
       const shortPauseEndUs = request.queuedAtUs + STALL_US;
       if (dueUs > shortPauseEndUs && !this.#host.requestLongPause()) dueUs = shortPauseEndUs;
       if (dueUs <= this.#host.nowUs()) return session;
+      for (const blocker of requestBlockers) this.#notePause(blocker, request);
       delayUs = Math.min(delayUs, dueUs - this.#host.nowUs());
     }
     return delayUs;
@@ -149,12 +155,40 @@ export class Scheduler {
     }
   }
 
+  /** Reports the statements because of which the request waits for a transaction, whatever the seed. */
+  #notePause(blocker: Transaction, request: Request): void {
+    const classification = this.#classifications.get(blocker);
+    // Some drivers have a statement described before they execute it. The pause between the two hides no race.
+    const unsynced = blocker.log.slice(blocker.firstUnsyncedIndex).filter(isStep);
+    const isPreparing = unsynced.length > 0 && unsynced.every(({ text }) => text === '');
+    if (classification === undefined || isPreparing) return;
+    const { unsafeStatements } = classification;
+    const isWholeTransaction = unsafeStatements?.length === 0;
+    const firstQuery = blocker.log.find(isQuery);
+    const statements =
+      isWholeTransaction && firstQuery && isStep(firstQuery)
+        ? [firstQuery.text]
+        : (unsafeStatements ?? request.unsafeStatements);
+    for (const statement of statements) {
+      if (statement === '' || this.#notedStatements.has(statement)) continue;
+      this.#notedStatements.add(statement);
+      const sql = fingerprintSql(statement);
+      const excerpt = sql.length > MAX_NOTED_CHARACTERS ? `${sql.slice(0, MAX_NOTED_CHARACTERS)}…` : sql;
+      const scope = isWholeTransaction ? 'the transaction that starts with' : 'a transaction after';
+      this.#host.noteBlindSpot(
+        `PostgreSQL: races may be missed, because the simulator could not interleave ${scope} \`${excerpt}\``,
+        statement,
+      );
+    }
+  }
+
   #classify(running: Transaction): void {
     const entry = running.log.at(-1);
     if (this.#isYieldingEnabled === false || this.#classifications.get(running)?.entry === entry) return;
-    const isReplaySafe = running.log.length <= LONG_LOG_ENTRIES && this.#multiplexer.isReplaySafe(running);
-    if (isReplaySafe) this.#isYieldingEnabled ??= this.#host.draw(2) === 0;
-    this.#classifications.set(running, { entry, isReplaySafe });
+    const unsafeStatements =
+      running.log.length > LONG_LOG_ENTRIES ? [] : this.#multiplexer.findUnsafeStatements(running);
+    if (unsafeStatements === null) this.#isYieldingEnabled ??= this.#host.draw(2) === 0;
+    this.#classifications.set(running, { entry, unsafeStatements });
   }
 
   /**
@@ -165,10 +199,16 @@ export class Scheduler {
    */
   #yieldsTo(transaction: Transaction, request: Request): boolean {
     const classification = this.#classifications.get(transaction);
-    if (!this.#isYieldingEnabled || !classification?.isReplaySafe || classification.entry !== transaction.log.at(-1))
+    if (
+      !this.#isYieldingEnabled ||
+      classification?.unsafeStatements !== null ||
+      classification.entry !== transaction.log.at(-1)
+    )
       return false;
     if (this.#multiplexer.isFragile(transaction)) return false;
-    return request.isReplaySafe || this.#queue.get(transaction.session)?.isReplaySafe === false;
+    return (
+      request.unsafeStatements.length === 0 || (this.#queue.get(transaction.session)?.unsafeStatements.length ?? 0) > 0
+    );
   }
 
   /**

@@ -5,7 +5,6 @@
 
 import { checkArgument, OBJECT } from '../../../base/argument-checks.ts';
 import { mix } from '../../../base/random.ts';
-import { omitUndefined } from '../optional-fields.ts';
 import type { Protocol, ProtocolTypes } from '../protocol.ts';
 import { EVENT_KINDS, type QueuedEvent } from '../world/event-queue.ts';
 import type { MutationCounts } from './history-checks.ts';
@@ -59,8 +58,9 @@ export function listCheckedProperties<Types extends ProtocolTypes>(
 }
 
 export function mergeEvidence(a: Evidence, b: Evidence): Evidence {
+  const blindSpots = [...new Set([a, b].flatMap((part) => part.blindSpots ?? []))].sort();
   return {
-    ...omitUndefined({ blindSpots: a.blindSpots ?? b.blindSpots }),
+    ...(blindSpots.length > 0 && { blindSpots }),
     judged: [...new Set([...a.judged, ...b.judged])],
     alterations: {
       tried: a.alterations.tried + b.alterations.tried,
