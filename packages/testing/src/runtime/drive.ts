@@ -62,9 +62,9 @@ export function drive<Types extends ProtocolTypes>({ begin, events }: RunPlan<Ty
 }
 
 /**
- * Keeps the simulator's own pauses from causing a violation. A program that is tested with faults must tolerate slow
- * servers. Any other program gets long pauses only if the run cannot be simulated without them, and then only a pass
- * counts.
+ * Keeps the simulator's own pauses from causing a violation. After a fault of the network or a machine, a program must
+ * tolerate slow servers. Until then it gets long pauses only if the run cannot be simulated without them, and in that
+ * case only a pass counts.
  */
 async function runWithPauseFallback<Types extends ProtocolTypes>(
   run: Run<Types>,
@@ -72,12 +72,13 @@ async function runWithPauseFallback<Types extends ProtocolTypes>(
   maxEvents?: number,
 ): Promise<Run<Types>> {
   const runState = getRunState(run);
-  if (run.spec.faults.sources.length > 0) runState.longPauses = 'allowed';
+  runState.allowsLongPause = () =>
+    run.faultTimes.some(({ fault }) => fault.type !== 'control' && fault.type !== 'heal');
   await runSlowPath(run, maxEvents);
-  if (runState.skipReason === undefined || runState.longPauses !== 'denied') return run;
+  if (runState.skipReason === undefined || runState.wasLongPauseDenied !== true) return run;
   const fallback = begin();
   const fallbackState = getRunState(fallback);
-  fallbackState.longPauses = 'allowed';
+  fallbackState.allowsLongPause = () => true;
   const { violation } = await runSlowPath(fallback, maxEvents);
   if (violation !== null)
     fallbackState.skipReason ??= `${runState.skipReason} With longer pauses of the server, which may be the cause, the run fails: ${violation.sentence}`;
@@ -142,7 +143,7 @@ async function runSteps<Types extends ProtocolTypes>(
 ): Promise<void> {
   const runState = getRunState(run);
   // After a denied pause, only the end of the run shows whether the fallback replaces it.
-  const isWithinLimit = (): boolean => run.simulation.events < maxEvents || runState.longPauses === 'denied';
+  const isWithinLimit = (): boolean => run.simulation.events < maxEvents || runState.wasLongPauseDenied === true;
   Reflect.set(globalThis, CURRENT_SIMULATION, run.simulation);
   try {
     while (runState.strayCallDescription === null && isWithinLimit() && run.step()) {

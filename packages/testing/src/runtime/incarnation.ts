@@ -63,8 +63,9 @@ export interface RunState {
   responses?: ResponseCounts;
   /** Set if `NotSimulated` has ended the run. */
   skipReason?: string;
-  /** The state of `Host.requestLongPause`. Absent while long pauses are neither allowed nor requested. */
-  longPauses?: 'allowed' | 'denied';
+  /** The driver's answer to `Host.requestLongPause`. */
+  allowsLongPause?: () => boolean;
+  wasLongPauseDenied?: true;
   /** Traces the programs while a failure report is being recorded. The driver must call `tracer.end()`. */
   tracer?: Tracer;
 }
@@ -402,7 +403,11 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
         if (coverageCounts.has(name) || coverageCounts.size < MAX_COVERAGE_POINTS / 2)
           coverageCounts.set(name, (coverageCounts.get(name) ?? 0) + 1);
       },
-      requestLongPause: () => (this.#runState.longPauses ??= 'denied') === 'allowed',
+      requestLongPause: () => {
+        if (this.#runState.allowsLongPause?.() === true) return true;
+        this.#runState.wasLongPauseDenied = true;
+        return false;
+      },
       noteBlindSpot: (note, statement) => void this.#runState.blindSpots.set(note, statement),
       countResponse: (route, status) => {
         this.#runState.responses = addResponses(this.#runState.responses ?? {}, { [route]: { [status]: 1 } });
