@@ -8,6 +8,7 @@ import {
   formatHuntSummary,
   formatProgress,
   type HuntResult,
+  lacksCoverage,
 } from './hunt-text.ts';
 
 const REPORT: CampaignReport = {
@@ -145,4 +146,13 @@ test("labels the built-in counters, and prints a user's counters under their own
   const summarize = (counts: Record<string, number>) => formatHuntSummary(createResult({ counts }));
   expect(summarize({ lies: 2, malformedFrames: 0 })).toContain('Byzantine faults 2, malformed frames 0');
   expect(summarize({ lies: 2, control: 1 })).toContain('lies 2, control 1');
+});
+
+test.each([
+  [5, false, 'no violation'],
+  [6, true, 'no verdict'],
+])('with %i of 10 seeds skipped, the hunt fails: %s', (count, fails, verdict) => {
+  const result = createResult({ seeds: 10, skipped: { count, firstSeed: 2, reason: 'a cursor' } });
+  expect(lacksCoverage(result.report)).toBe(fails);
+  expect(formatHuntSummary(result)).toMatch(new RegExp(`${verdict}.*Skipped ${count} of 10 .*Seed 2: a cursor`, 's'));
 });
