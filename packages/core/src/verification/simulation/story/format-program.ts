@@ -59,8 +59,7 @@ function formatProgramSteps(steps: readonly StoryStep[], maxEntries: number): Re
     maxEntries === Number.POSITIVE_INFINITY
       ? allEntries
       : collapseRecurring(allEntries, ({ dedupText }, faultCount) => `${faultCount} ${dedupText}`);
-  if (visibleEntries.length > maxEntries)
-    visibleEntries = collapseRecurring(allEntries, ({ dedupText }) => dedupText ?? '');
+  if (visibleEntries.length > maxEntries) visibleEntries = collapseRecurring(allEntries, keyIgnoringConnections);
   if (visibleEntries.length > maxEntries) visibleEntries = collapseRecurring(allEntries, keyIgnoringValues);
   if (visibleEntries.length > maxEntries) {
     const [head, tail] = [
@@ -377,4 +376,9 @@ function formatJson(value: Json): string {
   const text = toPrintable(JSON.stringify(value));
   const half = MAX_JSON_CHARACTERS >> 1;
   return text.length <= MAX_JSON_CHARACTERS ? text : `${text.slice(0, half)}…${text.slice(-half)}`;
+}
+
+/** A pool spreads the repetitions of a statement over its connections. */
+function keyIgnoringConnections({ dedupText }: { readonly dedupText: string | null }): string {
+  return dedupText?.replace(/ connection \d+/g, '') ?? '';
 }
