@@ -74,7 +74,7 @@ export class RegistersEngine {
       cluster,
       rulesVersion: options.rulesVersion,
       isOutOfMemory: options.isOutOfMemory,
-      onWarning: (message) => logger.warn(message),
+      onWarning: (message) => logger.warn({ store: 'registers' }, message),
       onAnswer: onResponse,
       onStopped: fail,
     });
@@ -129,7 +129,7 @@ export class RegistersEngine {
   }
 
   receive(from: number, directoryId: number, frame: Uint8Array): void {
-    this.#world.onFrame(from, directoryId, frame);
+    if (this.#measuredDisk.admits(frame.length)) this.#world.onFrame(from, directoryId, frame);
   }
 
   /** Starts a request. `onResponse` is called once with the same id, unless the engine fails first. */

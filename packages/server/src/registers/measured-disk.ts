@@ -1,4 +1,4 @@
-/** Tracks the size of a disk's files by watching all operations. */
+/** Tracks the size of a disk's files, and its progress, by watching all operations. */
 import type { Disk, DiskOperation, DiskResult } from '@polder/core';
 
 /** The common interface of `FileDisk` and `MemoryDisk`. */
@@ -6,10 +6,14 @@ export interface DiskWithCallback extends Disk {
   onComplete(deliver: (token: number, result: DiskResult) => void): void;
 }
 
+const MAX_BACKLOG_BYTES = 16 * 1024 * 1024;
+
 export class MeasuredDisk implements DiskWithCallback {
   readonly #disk: DiskWithCallback;
   readonly #sizes = new Map<string, number>();
   #sizeBytes = 0;
+  #pendingCount = 0;
+  #backlogBytes = 0;
   /**
    * The file of each pending `size` operation, by token. These operations reveal the sizes of files that existed before
    * startup.
@@ -29,8 +33,20 @@ export class MeasuredDisk implements DiskWithCallback {
     return this.#sizeBytes;
   }
 
+  /**
+   * Whether to accept a peer's message. Peers resend what is not acknowledged, and each copy is logged. So while an
+   * operation hangs, the copies would fill the memory, and afterwards the disk.
+   */
+  admits(messageBytes: number): boolean {
+    if (this.#backlogBytes >= MAX_BACKLOG_BYTES) return false;
+    if (this.#pendingCount > 0) this.#backlogBytes += messageBytes;
+    return true;
+  }
+
   onComplete(deliver: (token: number, result: DiskResult) => void): void {
     this.#disk.onComplete((token, result) => {
+      this.#pendingCount--;
+      this.#backlogBytes = 0;
       const file = this.#pendingSizeQueries.get(token);
       this.#pendingSizeQueries.delete(token);
       if (file !== undefined && result.type === 'size') this.#setSize(file, result.sizeBytes);
@@ -39,6 +55,7 @@ export class MeasuredDisk implements DiskWithCallback {
   }
 
   submit(token: number, operation: DiskOperation): void {
+    this.#pendingCount++;
     this.#observe(token, operation);
     this.#disk.submit(token, operation);
   }
