@@ -48,7 +48,7 @@ const CLIENT_ADVICE: Readonly<Record<string, string>> = {
   SiblingLimit: 'The key has too many concurrent values. Call update again, which merges them.',
 };
 /** After these failures, later requests go to another member too. */
-const MEMBER_FAILURES: readonly ErrorCode[] = ['NoAnswer', 'NoLeader', 'ClockDrift', 'Timeout'];
+const MEMBER_FAILURES: readonly ErrorCode[] = ['NoAnswer', 'NoLeader', 'ClockDrift', 'Timeout', 'NoSpace'];
 const TRANSIENT_FAILURES: readonly ErrorCode[] = [
   ...MEMBER_FAILURES,
   'NoMajority',
@@ -142,7 +142,7 @@ export class RegisterCall {
         if (found instanceof ClientError) {
           // A member's own answer explains more than the silence of the others.
           if (this.#tried.size === 0) this.#lastError = found;
-          if (found.code === 'Misused') break;
+          if (found.code === 'Misused' || this.#lastError?.code === 'NoSpace') break;
         } else if (found !== undefined) return found;
         this.#tried.clear();
         this.acceptsMinority = this.#hasMetMinority;

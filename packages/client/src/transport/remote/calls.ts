@@ -20,6 +20,9 @@ const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 500 };
  * loop when a new login does not help.
  */
 export const MAX_LOGINS = 2;
+/** If all members are full, each failed write would otherwise open a connection. */
+const FULL_FAILOVER_INTERVAL_MS = 2_000;
+const nextFullFailoverMs = new WeakMap<Connections, number>();
 
 /** `read` stands for any idempotent call, which may be retried even if an earlier attempt was applied. */
 export type CallType = 'read' | 'write';
@@ -118,10 +121,19 @@ class Call {
         const isRejected = failure.isRejected && failure.code !== 'NoSpace';
         const outcome = this.#type === 'read' || isRejected ? 'notApplied' : 'unknown';
         this.#throwIfAbortedOrTimedOut(outcome);
+        if (failure.code === 'NoSpace') this.#leaveFullMember(connection, failure);
         if (outcome === 'unknown' || failure.remedy === 'none') throw toClientError(failure, outcome, error);
         await this.#prepareRetry(connection, failure, error);
       }
     }
+  }
+
+  /** Later requests go to another member, whose disk may have room. */
+  #leaveFullMember(connection: Connection, { text }: Failure): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs < (nextFullFailoverMs.get(this.#connections) ?? nowMs)) return;
+    nextFullFailoverMs.set(this.#connections, nowMs + FULL_FAILOVER_INTERVAL_MS);
+    this.#connections.failOver(connection, text);
   }
 
   async #prepareRetry(connection: Connection, failure: Failure, cause: unknown): Promise<void> {
