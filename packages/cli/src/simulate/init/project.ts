@@ -1,5 +1,5 @@
 /** Inspects the project folder of a user's service: its package.json and its files. */
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, relative, resolve, sep } from 'node:path';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
@@ -46,8 +46,12 @@ export class Project {
     return this.files
       .filter((file) => /\.[cm]?[jt]s$/.test(file) && this.has(file))
       .some((file) => {
-        const code = readFileSync(resolve(this.folder, file), 'utf8');
-        return [...code.matchAll(IMPORT)].some(([, name = '']) => names.includes(name));
+        try {
+          return [...this.read(file).matchAll(IMPORT)].some(([, name = '']) => names.includes(name));
+        } catch {
+          // A video can have the extension .ts too.
+          return false;
+        }
       });
   }
 
