@@ -40,13 +40,16 @@ export async function planFolder(
     isList: true,
     findAppliedElsewhere(database, isRecorded) {
       const { applied, orphanRows, isSquashed } = matchRows(files, readRows(database, table));
-      if (baseline === undefined) {
-        if (isDrizzle) for (const name of findSquashed(files, orphanRows, applied, isRecorded)) applied.add(name);
-        checkSkipped(
-          files.filter(({ name }) => !isRecorded(name)),
-          applied,
+      if (baseline === undefined && isDrizzle)
+        for (const name of findSquashed(files, orphanRows, applied, isRecorded)) applied.add(name);
+      const baselineIndex = files.findIndex(({ name }) => name === baseline);
+      const doubtful = findOvertaken(files, applied, isRecorded).filter((file) => files.indexOf(file) > baselineIndex);
+      const isConfirmed = baseline !== undefined && doubtful[0] === files[baselineIndex + 1];
+      if (doubtful.length > 0 && !isConfirmed)
+        throw needsBaselineError(
+          doubtful.map(({ name }) => name),
+          'later ones are',
         );
-      }
       return { applied, isSquashed };
     },
   };
@@ -104,19 +107,31 @@ function hashesOf(sql: string): string[] {
 }
 
 /**
- * Throws if Drizzle has skipped a migration that changes data, and has applied later ones. Its authors may have
- * repeated it since, and a table that it rebuilds would lose the later columns.
+ * Returns the pending migrations that are unsafe now that later ones are applied. A table rebuild would drop the later
+ * columns. Any other change of data that Drizzle has skipped may since have been repeated by its authors.
  */
-function checkSkipped(files: readonly FolderMigration[], applied: ReadonlySet<string>): void {
-  const earlier = files.slice(0, files.findLastIndex(({ name }) => applied.has(name)) + 1);
-  const onlyAdds = (text: string): boolean => /^create |^alter table \S+ add$/.test(leadingWords(text, 4).join(' '));
-  const skipped = earlier.find(({ name, sql }) => !applied.has(name) && !splitStatements(sql).every(onlyAdds));
-  if (skipped !== undefined) throw needsBaselineError(skipped.name, 'later ones are');
+function findOvertaken(
+  files: readonly FolderMigration[],
+  applied: ReadonlySet<string>,
+  isRecorded: (name: string) => boolean,
+): FolderMigration[] {
+  const isDone = ({ name }: FolderMigration): boolean => applied.has(name) || isRecorded(name);
+  const lastByDrizzle = files.findLastIndex(({ name }) => applied.has(name) && !isRecorded(name));
+  const newestMs = Math.max(...files.filter(isDone).map(({ when = 0 }) => when));
+  return files.filter((file, index) => {
+    if (isDone(file)) return false;
+    const statements = splitStatements(file.sql).map((text) => leadingWords(text, 4).join(' '));
+    if (index < lastByDrizzle) return !statements.every((words) => /^create |^alter table \S+ add$/.test(words));
+    const isRebuild = [/^drop table /, /^insert /].every((step) => statements.some((words) => step.test(words)));
+    return isRebuild && (file.when ?? newestMs) < newestMs;
+  });
 }
 
-function needsBaselineError(name: string, doubt: string): OperationError {
-  const problem = `The migration ${JSON.stringify(name)} is not recorded as applied, but ${doubt}. Nothing was changed`;
-  const remedy = 'To skip it, set baseline to its name. To run it, set baseline to the migration before it';
+function needsBaselineError(names: readonly string[], doubt: string): OperationError {
+  const problem = `These migrations are not recorded as applied, but ${doubt}: ${JSON.stringify(names)}. Nothing was changed`;
+  const remedy =
+    'To skip them, set baseline to the last of them. To run them, set it to the migration before the first, ' +
+    'after checking that a rebuilt table keeps all its columns';
   return new OperationError('MigrationRefused', 'notApplied', `${problem}. ${remedy}.`);
 }
 
@@ -138,7 +153,7 @@ function findSquashed(
     if (applied.has(name) || isRecorded(name)) continue;
     if (index === squashed.length && when <= newestMs) squashed.push(name);
     else if (when <= newestOrphanMs)
-      throw needsBaselineError(name, 'it may replace applied ones that the journal no longer has');
+      throw needsBaselineError([name], 'they may replace applied ones that the journal no longer has');
   }
   return squashed;
 }

@@ -3,16 +3,14 @@ import type { DatabaseSync } from 'node:sqlite';
 import { OperationError } from '../../base/errors.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import { digestToName, hasTable, type MigrationRecord } from '../sql/internal-tables.ts';
-import type { MigrationPlan, PlannedMigration } from './migration.ts';
+import { checkFunctionNames } from './function-names.ts';
+import type { MigrationPlan, MigrationWarning, PlannedMigration } from './migration.ts';
 
 /**
  * Prefix of a record that marks an old name as renamed, so that it identifies no further migration. The old record
  * stays, for members that still run the application's previous release.
  */
 const RENAMED_PREFIX = 'renamed:';
-/** The two parts of a name such as `003_add_cents`. */
-const NAME_NUMBER = /^\d[\d_-]*/;
-const NAME_TITLE = /\p{L}{2}.*/u;
 const SELECT_USER_TABLE = `select 1 from sqlite_schema where type = 'table'
   and name not glob 'polder_*' and name not glob 'sqlite_*' and name not glob 'kysely_migration*' and name <> '__drizzle_migrations'`;
 
@@ -20,7 +18,7 @@ export interface PendingWork {
   /** What to record without running anything. */
   readonly records: readonly MigrationRecord[];
   readonly migrations: readonly PlannedMigration[];
-  readonly warnings: readonly { readonly code: string; readonly message: string }[];
+  readonly warnings: readonly MigrationWarning[];
 }
 
 /** Throws `MigrationRefused` if the database contradicts the plan. */
@@ -32,7 +30,9 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
   const vanishedByDigest = Map.groupBy(vanished, ({ digest }) => digest);
   const records: MigrationRecord[] = [];
   const migrations: PlannedMigration[] = [];
-  const warnings: PendingWork['warnings'][number][] = [];
+  const warnings: MigrationWarning[] = [];
+  const baseline = plan.migrations.findLast(({ source }) => source === null);
+  const isBaselineOld = baseline !== undefined && findDigest(machine, baseline) !== null;
   for (const migration of plan.migrations) {
     const { name, digest, formerDigest, source } = migration;
     const subject = `The migration ${JSON.stringify(name)}`;
@@ -50,28 +50,17 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
       warnings.push({ code: 'MigrationRenamed', message });
     }
     if (source === null) checkBaseline(database);
+    if (source === null && formerName === undefined && isBaselineOld && elsewhere?.applied.has(name) !== true) {
+      const problem = `${subject} is new, but comes before the baseline, which was recorded earlier. Nothing was changed`;
+      const remedy = 'To run it, remove the option baseline. To skip it, set baseline to its name';
+      throw new OperationError('MigrationRefused', 'notApplied', `${problem}. ${remedy}.`);
+    }
     if (source === null || formerName !== undefined || elsewhere?.applied.has(name)) records.push({ name, digest });
     else migrations.push(migration);
   }
-  const listed = new Set(plan.migrations.map(({ name }) => name));
-  const vanishedElsewhere = [...(elsewhere?.applied ?? [])].filter((name) => !listed.has(name));
   const vanishedFunctions = (vanishedByDigest.get('') ?? []).map(({ name }) => name);
-  for (const { name } of migrations.filter(({ digest }) => digest === '')) {
-    checkNotRenamed(name, [...vanishedFunctions, ...vanishedElsewhere], NAME_TITLE);
-    // Several lists may use the same numbers, but another tool's table belongs to one list.
-    checkNotRenamed(name, vanishedElsewhere, NAME_NUMBER);
-  }
+  warnings.push(...checkFunctionNames(plan, migrations, vanishedFunctions, elsewhere?.applied ?? new Set()));
   return { records, migrations, warnings };
-}
-
-/** A function has no SQL that would prove a renaming, so a name that shares a part with a vanished one is refused. */
-function checkNotRenamed(name: string, vanishedNames: readonly string[], part: RegExp): void {
-  const ownPart = part.exec(name)?.[0];
-  const formerName = ownPart && vanishedNames.find((vanished) => part.exec(vanished)?.[0] === ownPart);
-  if (formerName === undefined) return;
-  const problem = `The migration ${JSON.stringify(name)} may be a new name of ${JSON.stringify(formerName)}, which is applied and no longer listed`;
-  const remedy = 'If so, restore the old name. If not, list the old name too, with an empty function';
-  throw new OperationError('MigrationRefused', 'notApplied', `${problem}. Nothing was changed. ${remedy}.`);
 }
 
 /** Returns the digest with which the migration is recorded, or null. */

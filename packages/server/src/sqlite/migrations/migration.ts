@@ -47,6 +47,11 @@ export interface PlannedMigration extends MigrationRecord {
   readonly source: Migration | null;
 }
 
+export interface MigrationWarning {
+  readonly code: string;
+  readonly message: string;
+}
+
 export interface MigrationPlan {
   readonly migrations: readonly PlannedMigration[];
   /** Whether the caller has listed its migrations, so that a recorded name that is missing has vanished. */

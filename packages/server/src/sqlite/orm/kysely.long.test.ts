@@ -298,11 +298,14 @@ describe('migrate', () => {
     const [orm] = await startMembers((db) => kysely<Tables>(db, CONFIG));
     await migrate(orm, { provider: createProvider('3_cents') });
     const refusal = { code: 'MigrationRefused' };
-    for (const name of ['4_cents', '3_to_cents'])
+    for (const name of ['4_cents', '3_to_cents', '004'])
       await expect(migrate(orm, { provider: createProvider(name) })).rejects.toMatchObject(refusal);
     await expect(orm.$client.migrate([{ name: '4_cents', run: async () => {} }])).rejects.toMatchObject(refusal);
-    await migrate(orm, { provider: createProvider('4_tags') });
-    expect(await readNames(orm)).toEqual(['3_cents', '4_tags']);
+    await migrate(orm, { provider: createProvider('3_cents', '4_tags') });
+    await migrate(orm, { provider: createProvider('4_tags', '5_notes') });
+    expect(await readNames(orm)).toEqual(['3_cents', '4_tags', '5_notes']);
+    const merged = createProvider('3_cents', '3_merged', '4_tags', '5_notes');
+    await expect(migrate(orm, { provider: merged, baseline: '4_tags' })).rejects.toThrow('comes before the baseline');
   });
 
   it('skips migrations that Kysely’s own migrator applied, and vice versa on a backup', async () => {
