@@ -204,7 +204,7 @@ export class ReplicatedMachine<Command, Result, State, View>
 
   get #snapshotOptions(): EncodingOptions {
     const onChange = (description: string, path: string): void => {
-      const problem = `state${path} is ${description}, which a snapshot does not preserve: restore() receives its JSON form`;
+      const problem = `state${path} is ${description}, which a snapshot does not preserve: restore() receives a plain copy, usually its JSON form`;
       const remedy = 'Convert it in snapshot() and restore(), or set codecs.state.';
       this.#warn('StateTypeChanged', `${problem}. ${remedy}`, description);
     };

@@ -68,6 +68,10 @@ test.each<[string, unknown]>([
   ],
   ['an object with a toJSON method', Object.assign(new Map(), { toJSON: () => 1 })],
   ['undefined', undefined],
+  ['an object without a prototype', Object.create(null)],
+  ['an array with named properties', Object.assign([1], { total: 1 })],
+  ['an object with symbol keys or non-enumerable properties', { [Symbol('id')]: 1 }],
+  ['an object with a getter or setter', Object.defineProperty({}, 'total', { enumerable: true, get: () => 1 })],
   ['-0', -0],
   ['a function', () => 1],
 ])('%s keeps its JSON form in both formats, and is reported once', (description, value) => {

@@ -17,6 +17,7 @@ const VALUES_PER_STEP = 2 ** 15;
 const SLICE_BYTES = 3 * 2 ** 14;
 /** In `json` mode, only this many objects are checked for sharing, because tracking costs more than encoding. */
 const MAX_TRACKED_JSON_OBJECTS = 2 ** 14;
+const MAX_INSPECTED_PROPERTIES = 64;
 /** V8 limits a Map to 2^24 entries, and blocks while it rehashes one. */
 const MAX_SHARD_SIZE = 2 ** 22;
 /** In `tree` mode, the allowed number of repeated objects: a base, plus a factor of the distinct ones. */
@@ -174,7 +175,12 @@ export class ValueWalk {
       this.#onChange?.('a second reference to one object', this.getPath);
     this.#emit(tag);
     const items = isJson ? null : iterateItems(value, this.#mode === 'graph');
-    this.#stack.push({ original, value, type, items, names: type === '{' ? Object.keys(value) : null, nextIndex: 0 });
+    const names = type === '{' ? Object.keys(value) : null;
+    if (this.#onChange !== undefined && isJson && this.#objectCount < MAX_TRACKED_JSON_OBJECTS) {
+      const change = describeProperties(value, (names ?? (value as unknown[])).length);
+      if (change !== null) this.#onChange(change, this.getPath);
+    }
+    this.#stack.push({ original, value, type, items, names, nextIndex: 0 });
   }
 
   /** Returns null at the first visit of an object. */
@@ -245,9 +251,21 @@ function describeChange(value: unknown, keepsUndefined: boolean): string | null 
   if (typeof value === 'function' || typeof value === 'symbol') return `a ${typeof value}`;
   if (value === undefined) return keepsUndefined ? null : 'undefined';
   if (typeof value !== 'object' || value === null) return Object.is(value, -0) ? '-0' : null;
+  if (Object.getPrototypeOf(value) === null) return 'an object without a prototype';
   const className = getClassName(value);
+  if (className === 'RegExp' && (value as RegExp).lastIndex !== 0) return 'a RegExp with a lastIndex';
   if (!PRESERVED_CLASSES.has(className)) return `an instance of ${className || 'a class'}`;
   return typeof (value as { toJSON?: unknown }).toJSON === 'function' ? 'an object with a toJSON method' : null;
+}
+
+/** Describes the properties of a small object or array that are not copied as they are. `count` are copied. */
+function describeProperties(value: object, count: number): string | null {
+  if (count > MAX_INSPECTED_PROPERTIES) return null;
+  const keys = Reflect.ownKeys(value);
+  if (Array.isArray(value)) return keys.length > count + 1 ? 'an array with named properties' : null;
+  if (keys.length > count) return 'an object with symbol keys or non-enumerable properties';
+  const hasAccessor = keys.some((key) => !('value' in (Object.getOwnPropertyDescriptor(value, key) ?? {})));
+  return hasAccessor ? 'an object with a getter or setter' : null;
 }
 
 function createOpeningTag(value: object): OpeningTag {
