@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
  * codes on separate pages.
  */
 const SOURCE_PATH_PATTERN =
-  /^packages\/(core\/src\/(base\/assert|consensus|driver|kv|log|registers)|server\/src\/(?!sqlite|causality)|client\/src)/;
+  /^packages\/(core\/src\/(base\/(assert|system-errors)|consensus|driver|kv|log|registers)|server\/src\/(?!sqlite|causality)|client\/src)/;
 const sources = listRepositoryPaths()
   .filter(
     (path) => SOURCE_PATH_PATTERN.test(path) && path.endsWith('.ts') && !/\/testing\/|\.test|\.fixture/.test(path),
