@@ -26,6 +26,7 @@ import {
   translateCommitError,
   translateCopyError,
   translateOpenError,
+  translateReadError,
 } from './lmdb-errors.ts';
 import { LmdbFile, META_TABLE, STATE_KEY, treeTableNames } from './lmdb-file.ts';
 import { LmdbTree, type TreeSize } from './lmdb-tree.ts';
@@ -140,12 +141,24 @@ export class LmdbEngine implements Engine {
 
   /** Size of all pages, whether in use or free. */
   get sizeBytes(): number {
-    return this.#file.sizeBytes;
+    return this.#measure('sizeBytes');
   }
 
   /** Size of the pages in use. */
   get usedBytes(): number {
-    return this.#file.usedBytes;
+    return this.#measure('usedBytes');
+  }
+
+  /** Returns 0 for a damaged file: after a read has met a bad page, LMDB fails even the statistics of that transaction. */
+  #measure(size: 'sizeBytes' | 'usedBytes'): number {
+    try {
+      return this.#file[size];
+    } catch (cause) {
+      const error = translateReadError(this.#options.path, cause);
+      if (!isCorruptStore(error)) throw cause;
+      this.#corruptionError ??= error;
+      return 0;
+    }
   }
 
   tree(name: string): Tree {

@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { ByteWriter, type DiskResult, type Entry, encodeVersionUpgrade, utf8 } from '@polder/core';
 import { DurableKvStateMachine, encodeKvRequest, KvStateMachine } from '@polder/core/kv';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { LmdbFile } from './lmdb-file.ts';
 import { LmdbStorage } from './lmdb-storage.ts';
 
 const FIRST_STORE = 'store-0-0';
@@ -188,4 +189,20 @@ describe('the key-value machine over LMDB', () => {
     expect(() => snapshot.rest()).toThrow(expect.objectContaining({ code: 'StateReplaced' }));
     snapshot.close();
   });
+});
+
+it('sets a store aside although a bad page has invalidated its read transaction', async () => {
+  const { promise, resolve } = Promise.withResolvers<DiskResult>();
+  const storage = new LmdbStorage({
+    directory,
+    owner: 'me',
+    deliver: (token, result) => token === 2 && resolve(result),
+  });
+  storage.open(1, FIRST_STORE);
+  await expect.poll(() => storage.usage().allocatedBytes).toBeGreaterThan(0);
+  using _spy = vi.spyOn(LmdbFile.prototype, 'sizeBytes', 'get').mockImplementation(() => {
+    throw Object.assign(new Error('MDB_BAD_TXN'), { code: -30_782 });
+  });
+  storage.quarantine(2, FIRST_STORE, true);
+  expect(await promise).toEqual({ type: 'done' });
 });
