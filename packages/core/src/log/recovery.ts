@@ -263,7 +263,7 @@ export function corruptLogError(segment: number, offset: number, problem: string
   assert(segment > 0 && offset >= 0, 'the position of the corruption is valid');
   return new PolderError(
     'CorruptLog',
-    `${segmentName(segment)} at byte ${offset} ${problem}. The member does not start, because acknowledged writes could ` +
+    `${segmentName(segment)} at byte ${offset} ${problem}. The log is not used, because acknowledged writes could ` +
       'be lost.',
   );
 }

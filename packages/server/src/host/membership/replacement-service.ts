@@ -106,7 +106,10 @@ export class ReplacementService {
     const { logger } = this.#host.options;
     const { code, summary, shouldRestart } = error;
     if (!shouldRestart) return logger.fatal({ err: error }, 'stopped');
-    logger[code === 'Admitted' ? 'info' : 'warn']({ code }, `replacement: ${summary}. It resumes at the next start.`);
+    logger[code === 'Admitted' ? 'info' : 'warn'](
+      { code },
+      `replacement: ${summary}. The next step follows a restart, which polder serve does by itself.`,
+    );
   }
 
   /** Sets a callback that returns the register store's fatal error, or null while that store is healthy. */

@@ -14,8 +14,10 @@ import {
   protocolOf,
   type ReplacementNotice,
 } from '@polder/core';
+import { fatalSystemError } from '../../base/system-errors.ts';
 import { raceDeadline } from '../../base/waiting.ts';
 import type { FileDisk } from '../../storage/disk/file-disk.ts';
+import { checkRoom } from '../../storage/disk/free-space.ts';
 import { newDirectoryId, REPLACE_ADVICE } from '../../storage/disk/identity.ts';
 import type { EmbeddedOptions, HostOptions } from '../options.ts';
 import type { AnyRequests } from '../requests.ts';
@@ -125,7 +127,7 @@ export function optionsToRejoin<Options extends Settings>(options: Options, erro
 }
 
 /** Starts a member, and restarts it for each step of its replacement. */
-export async function startWithReplacement<Options extends Settings, Result>(
+export async function startWithReplacement<Options extends Settings & Pick<HostOptions, 'dataDirectory'>, Result>(
   options: Options,
   start: (options: Options) => Promise<Result>,
 ): Promise<Result> {
@@ -134,9 +136,20 @@ export async function startWithReplacement<Options extends Settings, Result>(
       return await start(currentOptions);
     } catch (error) {
       const nextOptions = optionsToRejoin(currentOptions, error);
-      if (nextOptions === null || startCount === MAX_STARTS) throw error;
+      if (nextOptions === null) throw error;
+      if (startCount === MAX_STARTS) throw await explainNoProgress(options.dataDirectory, error);
       currentOptions = nextOptions;
     }
+  }
+}
+
+/** Each step of a replacement is recorded in the data directory, so a full disk makes it repeat. */
+async function explainNoProgress(dataDirectory: string | undefined, error: unknown): Promise<unknown> {
+  try {
+    if (dataDirectory !== undefined) await checkRoom(dataDirectory, 0);
+    return error;
+  } catch (cause) {
+    return fatalSystemError('This member cannot be replaced', cause);
   }
 }
 
