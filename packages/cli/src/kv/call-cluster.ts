@@ -15,7 +15,7 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 const ADVICE = new Map([
   [
     'etcdserver: mvcc: database space exceeded',
-    'Storage is full, so nothing was written. Delete keys (polder del --json KEY), then compact to the revision it prints (polder compact REV), or free disk space.',
+    'Storage is full, so nothing was written (only etcd may have written it anyway). Delete keys (polder del --json KEY), then compact to the revision it prints (polder compact REV), or free disk space. If only one disk is full, choose another member with --endpoints.',
   ],
   ['etcdserver: user name is empty', 'This cluster requires a login. Add --user NAME --password-file FILE.'],
   [
@@ -61,7 +61,7 @@ export function asCommandError(type: 'read' | 'write', error: ClientError): Comm
   const { code, outcome } = error;
   const text = serverMessage(error);
   const problem = code === 'NoLeader' ? 'No leader' : code === 'Timeout' ? 'The request timed out' : text;
-  if (outcome === 'unknown') {
+  if (outcome === 'unknown' && code !== 'NoSpace') {
     const advice = 'The write may have been applied, or may be applied later. Read the key before retrying.';
     return new CommandError(ExitCode.unknown, `${problem}. ${advice}`, { cause: error });
   }
