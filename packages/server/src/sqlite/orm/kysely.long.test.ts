@@ -288,7 +288,7 @@ describe('migrate', () => {
       await Promise.all(orms.map((orm) => migrate(orm, { provider: createProvider(...names) })));
       expect(await readNames(orms[0])).toEqual(names.toSorted());
     }
-    await expect(migrate(orms[1], { provider: createProvider('a', 'd broken') })).rejects.toMatchObject({
+    await expect(migrate(orms[1], { provider: createProvider('a', 'b', 'c', 'd broken') })).rejects.toMatchObject({
       code: 'MigrationFailed',
     });
     expect(await readNames(orms[2])).toEqual(['a', 'b', 'c']);
