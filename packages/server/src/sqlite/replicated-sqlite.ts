@@ -93,7 +93,7 @@ const BOUND_STATEMENTS = listOf(
 );
 const MIGRATIONS = createValidator(
   (value) => typeof value === 'string' || [value].flat().every(isMigration),
-  'SQL, a migration { name, sql } or { name, run }, or an array of such objects',
+  'SQL, a migration { name, sql } or { name, run }, or an array of such objects (not of strings)',
 );
 
 /** A member of a replicated database. Created by `replicatedSqlite`. */

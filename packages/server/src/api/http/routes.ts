@@ -83,7 +83,7 @@ function explainError({ code, message }: GrpcError): string {
   // "Invalid auth token" alone would mislead a client that sent a password.
   if (code === GrpcCode.unauthenticated) return `${message}, or a wrong name or password`;
   if (code !== GrpcCode.unavailable) return message;
-  return 'This member has just started and does not know the users yet. Try again, or ask another member.';
+  return 'This member cannot check permissions yet, because it is starting, joining or being repaired. Try again, or ask another member.';
 }
 
 async function route(request: HttpRequest, response: HttpResponse, context: RouteContext): Promise<void> {
