@@ -269,6 +269,10 @@ export class SelfReplacement {
   }
 
   #prepareRestart(error: Error): Error {
+    // Raft reports `DataDiffers` as a failed assertion, which is no `PolderError`.
+    const { code = '' } = error as { code?: string };
+    if (this.#isEnabled && this.isOperatorRequest && OPERATOR_ONLY_CODES.includes(code))
+      return this.#markUnusable(new PolderError(code, error.message));
     if (!(error instanceof PolderError) || error instanceof ReplacementStopError) return error;
     if (error.code === 'Removed' && mayReplaceItself(this.#host.options)) return new ReplacementStopError(error, false);
     if (!this.#isEnabled) return error;
@@ -276,10 +280,13 @@ export class SelfReplacement {
     // During startup, however, this error means that no peer could supply a snapshot, so do not restart.
     if (error.code === 'CorruptSnapshot')
       return this.#state.type !== 'starting' ? new ReplacementStopError(error, true) : error;
-    const isUnusable =
-      isUnusableDirectory(error) || (this.isOperatorRequest && OPERATOR_ONLY_CODES.includes(error.code));
-    if (isUnusable) this.#disk.updateIdentity({ unusable: error.code });
-    return isUnusable || error.code === 'DirectoryLost' ? new ReplacementStopError(error, true) : error;
+    if (isUnusableDirectory(error)) return this.#markUnusable(error);
+    return error.code === 'DirectoryLost' ? new ReplacementStopError(error, true) : error;
+  }
+
+  #markUnusable(error: PolderError): ReplacementStopError {
+    this.#disk.updateIdentity({ unusable: error.code });
+    return new ReplacementStopError(error, true);
   }
 
   /**
