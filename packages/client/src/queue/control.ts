@@ -2,7 +2,7 @@
 
 import { checkName } from '../recipes/shared/arguments.ts';
 import type { RecipeContext } from '../recipes/shared/context.ts';
-import type { BasicStore, BulkOptions, JobDetails, Queue, RequestOptions } from '../store/types.ts';
+import type { BasicStore, BulkOptions, JobDetails, Queue, RequestOptions, WithDate } from '../store/types.ts';
 import { checkOptions, requireType } from '../support/options.ts';
 import { toDelayMs } from './arguments.ts';
 import { countJobs, type QueueCounts } from './counts.ts';
@@ -135,7 +135,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
     return count + (await this.#lookup.removeWaiting());
   }
 
-  async reschedule(id: string, options: Parameters<Queue<T>['reschedule']>[1]): Promise<boolean> {
+  async reschedule(id: string, options: WithDate<Parameters<Queue<T>['reschedule']>[1]>): Promise<boolean> {
     checkOptions('reschedule', options, ['signal', 'timeout'], { after: () => undefined });
     const afterMs = toDelayMs(options.after, this.#context.clock, 'The option after of reschedule');
     checkName(id, 'A job');

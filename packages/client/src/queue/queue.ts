@@ -1,6 +1,14 @@
 import { checkName } from '../recipes/shared/arguments.ts';
 import { abortError, asLongRunning, type RecipeContext } from '../recipes/shared/context.ts';
-import type { AddOptions, Queue, QueueOptions, RequestOptions, Transaction, WorkOptions } from '../store/types.ts';
+import type {
+  AddOptions,
+  Queue,
+  QueueOptions,
+  RequestOptions,
+  Transaction,
+  WithDate,
+  WorkOptions,
+} from '../store/types.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { argumentTypeError, misuseError } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';
@@ -54,7 +62,7 @@ class StoredQueue<T> implements Queue<T> {
     this.#keys = new QueueKeys(name);
   }
 
-  async add(value: T, options: AddOptions = {}): ReturnType<Queue<T>['add']> {
+  async add(value: T, options: WithDate<AddOptions> = {}): ReturnType<Queue<T>['add']> {
     return inSendSpan(this.#keys.name, async (span) => {
       const add = this.#startAdd(value, options);
       span?.setJobId(add.id);
@@ -63,7 +71,7 @@ class StoredQueue<T> implements Queue<T> {
   }
 
   /** Throws at once for an invalid job. */
-  #startAdd(value: T, rawOptions: AddOptions, bulk?: AbortController): StartedAdd {
+  #startAdd(value: T, rawOptions: WithDate<AddOptions>, bulk?: AbortController): StartedAdd {
     const json = serializeValue(value);
     const options = checkOptions(
       'add',
@@ -164,7 +172,7 @@ class StoredQueue<T> implements Queue<T> {
     return this.#withControl('cancel', options, (control) => control.cancel(id, options));
   }
 
-  reschedule(...[id, options]: Parameters<Queue<T>['reschedule']>): ReturnType<Queue<T>['reschedule']> {
+  reschedule(...[id, options]: Parameters<QueueControl<T>['reschedule']>): ReturnType<Queue<T>['reschedule']> {
     return this.#withControl('reschedule', options, (control) => control.reschedule(id, options));
   }
 
@@ -220,7 +228,7 @@ function parseRateLimit(options: NonNullable<QueueOptions['rateLimit']>): QueueR
   return { limit, perMs };
 }
 
-function parseJobOptions({ key, concurrency, priority }: AddOptions): StoredJobOptions {
+function parseJobOptions({ key, concurrency, priority }: WithDate<AddOptions>): StoredJobOptions {
   if (key !== undefined) checkName(key, 'The key of a job');
   if (concurrency !== undefined && (key === undefined || concurrency > MAX_GROUP_CONCURRENCY)) {
     throw misuseError(

@@ -181,8 +181,8 @@ export interface AddOptions extends RequestOptions, ConcurrencyAlias {
   readonly concurrency?: number | undefined;
   /** Workers claim a job only when no job of a higher priority is ready. Default: `normal`. */
   readonly priority?: Priority | undefined;
-  /** Delay before the job may start, or the time at which it may. */
-  readonly after?: Duration | Date | undefined;
+  /** Delay before the job may start. */
+  readonly after?: Duration | undefined;
   /** Takes the place of the job with this `id`: a waiting one is removed, and a running one is not run again. */
   readonly replace?: boolean | undefined;
   /**
@@ -192,8 +192,11 @@ export interface AddOptions extends RequestOptions, ConcurrencyAlias {
   readonly transaction?: Transaction | undefined;
 }
 
+/** Lets the option `after` also be the time at which the job may start. */
+export type WithDate<Options> = { [Name in keyof Options]: Options[Name] | (Name extends 'after' ? Date : never) };
+
 /** One of the jobs of `addAll`. */
-export type NewJob<T> = Omit<AddOptions, 'transaction' | keyof RequestOptions> & { readonly value: T };
+export type NewJob<T> = Omit<WithDate<AddOptions>, 'transaction' | keyof RequestOptions> & { readonly value: T };
 
 export interface QueueOptions {
   /**
@@ -225,8 +228,10 @@ export interface JobDetails<T> {
   readonly progress?: unknown;
 }
 
+// The narrower overloads of `add` and `reschedule` come last, because programs derive types from them with `Parameters`.
 export interface Queue<T> {
   /** Resolves when the job is stored. */
+  add(value: T, options?: WithDate<AddOptions>): Promise<{ readonly id: string; readonly isNew: boolean }>;
   add(value: T, options?: AddOptions): Promise<{ readonly id: string; readonly isNew: boolean }>;
   /**
    * Adds any number of jobs, with backpressure: it reads `jobs` only as fast as the store accepts them. Resolves with
@@ -304,6 +309,7 @@ export interface Queue<T> {
   cancelAll(options?: RequestOptions): Promise<number>;
   /** Sets a waiting job's due time to a date, or to now plus a delay. Resolves with false if no such job is waiting. */
   reschedule(id: string, options: RequestOptions & { readonly after: Duration | Date }): Promise<boolean>;
+  reschedule(id: string, options: RequestOptions & { readonly after: Duration }): Promise<boolean>;
   /** Stops all workers from claiming jobs until `resume`. Jobs can still be added, and running jobs finish. */
   pause(options?: RequestOptions): Promise<void>;
   resume(options?: RequestOptions): Promise<void>;

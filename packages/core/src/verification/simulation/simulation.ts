@@ -291,12 +291,16 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   /** Runs for this long in virtual time. */
+  run(duration: SimulatedDuration): void;
+  run(durationUs: number): void;
   run(duration: SimulatedDuration): void {
     const endUs = this.#nowUs + toMicroseconds(duration, 'duration', "simulation.run('1s')");
     while (this.stepIfDueBy(endUs));
   }
 
   /** Runs until the predicate is true, checking it after every event. Returns false if `limit` elapses first. */
+  runUntil(predicate: () => boolean, limit: SimulatedDuration): boolean;
+  runUntil(predicate: () => boolean, limitUs: number): boolean;
   runUntil(predicate: () => boolean, limit: SimulatedDuration): boolean {
     const usage = "simulation.runUntil(() => simulation.leader() !== 0, '10s')";
     checkArgument(FUNCTION, predicate, 'predicate', usage);
