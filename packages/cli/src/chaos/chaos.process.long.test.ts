@@ -101,6 +101,25 @@ test('members recover from successive disk stalls, bit rot and wipes', async () 
   expect(leftOut).toEqual({ 'storeRot (another member is still damaged)': 1 });
 });
 
+test('a wipe together with a torn log is resolved with --trust-log', async () => {
+  const directory = temporaryDirectory();
+  const path = join(directory, 'torn.json');
+  const script = [
+    { type: 'crash', member: 1, power: false },
+    { type: 'wipe', member: 2 },
+    { type: 'heal', all: true },
+  ].map((fault, i) => ({ atUs: (1 + 2 * i) * 1_000_000, do: 'fault', fault }));
+  writeFileSync(path, JSON.stringify({ script }));
+  let isMarked = false;
+  const onLine = (line: string) => {
+    if (isMarked || !/^\d+\.\d s: .*member 1/.test(line)) return;
+    isMarked = true;
+    writeFileSync(join(directory, 'torn', 'members', 'm1', 'damaged-log-tail'), '');
+  };
+  const { code, out, stderr } = await runChaos(directory, [path], { onLine });
+  expect([isMarked, code], out + stderr).toEqual([true, 0]);
+});
+
 test('Ctrl-C ends the run, stops its members and removes their data', async () => {
   const directory = temporaryDirectory();
   const { code, out, stderr } = await runChaos(directory, ['--seed', '1', '--faults', '20'], {
