@@ -74,3 +74,9 @@ test('ids expire and are swept although each new leader renews their lease', asy
   await clock.sleep(1_000);
   expect((await store.get('queues/a/ids/forgotten')).entry).toBeNull();
 });
+
+test('an id that 0.3.0 has stored stays a duplicate, whatever its age', async () => {
+  const { store } = startVirtualStore();
+  await store.put('queues/a/ids/old', '001700000000000-00000k3x9q2mz');
+  expect(await store.queue('a').add(1, { id: 'old' })).toMatchObject({ isNew: false });
+});

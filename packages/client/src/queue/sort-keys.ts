@@ -39,7 +39,7 @@ export class SortKeyGenerator {
   nextSuffix(): string {
     if (this.#processId === '') {
       const random = Math.floor(this.#clock.random() * 36 ** PROCESS_DIGITS);
-      this.#processId = random.toString(36).padStart(PROCESS_DIGITS, '0');
+      this.#processId = random.toString(36).padStart(PROCESS_DIGITS, '0').toUpperCase();
     }
     const counter = this.#counter++ % 36 ** COUNTER_DIGITS;
     return `${counter.toString(36).padStart(COUNTER_DIGITS, '0')}${this.#processId}`;
@@ -58,6 +58,11 @@ export function extractSortKey(key: string): string {
 
 export function parseTimestamp(sortKey: string): number {
   return Number(sortKey.slice(0, TIME_DIGITS)) || 0;
+}
+
+/** Releases up to 0.3.0 write the process id in lower case, and read it in either case. */
+export function isFromEarlierRelease(sortKey: string): boolean {
+  return /[a-z]/.test(sortKey.slice(-PROCESS_DIGITS));
 }
 
 /** Returns when the job may start, or 0 if it need not wait. */
