@@ -15,7 +15,7 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 const ADVICE = new Map([
   [
     'etcdserver: mvcc: database space exceeded',
-    'Storage is full, so nothing was written (only etcd may have written it anyway). Delete keys (polder del --json KEY), then compact to the revision it prints (polder compact REV), or free disk space. If only one disk is full, choose another member with --endpoints.',
+    'Storage is full, so nothing was written. Delete keys (polder del --json KEY), then compact to the revision it prints (polder compact REV), or free disk space. If only one disk is full, choose another member with --endpoints. An etcd server may have applied the write despite this error.',
   ],
   ['etcdserver: user name is empty', 'This cluster requires a login. Add --user NAME --password-file FILE.'],
   [
