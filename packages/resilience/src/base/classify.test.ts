@@ -114,6 +114,8 @@ test.each<[string, unknown]>([
     'grpc-js',
     grpcError(14, 'UNAVAILABLE', 'No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:1'),
   ],
+  ["Polder's registers without a majority", polderError('NoMajority', 'notApplied')],
+  ["Polder's registers behind a session", polderError('BehindToken', 'notApplied')],
   ["Polder's client without a leader", polderError('NoLeader', 'notApplied')],
   [
     "Polder's client, a read that timed out",

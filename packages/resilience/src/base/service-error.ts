@@ -179,18 +179,22 @@ function classifyGraphql(error: object): OutcomeClass | undefined {
 /** Codes of `notApplied` errors for which the store is at fault, not its caller. */
 const STORE_FAULTS = new Set([
   ...['NoAnswer', 'NoLeader', 'NotLeader', 'NotApplied', 'NotTrusted', 'NoSpace', 'Timeout', 'Unknown'],
+  // The registers' codes, first the client's and then a member's.
+  ...['NoMajority', 'BehindToken', 'ClockDrift', 'NotUpgraded'],
+  ...['TimedOut', 'NotJoined', 'Starting', 'Failed'],
 ]);
 
 /** Errors of `@polder/client` and of embedded members say whether the call had an effect. */
 function classifyStoreError(error: object): OutcomeClass | undefined {
   const { code, outcome, cause, isContended } = error as Fields;
   if (typeof code !== 'string' || (outcome !== 'notApplied' && outcome !== 'unknown')) return undefined;
-  if (code === 'Aborted') return asFields(cause)['name'] === 'TimeoutError' ? 'unknown' : 'aborted';
+  if (code === 'Aborted' || code === 'Cancelled')
+    return asFields(cause)['name'] === 'TimeoutError' ? 'unknown' : 'aborted';
   if (code === 'Closed' || code === 'Stopped') return 'aborted';
   if (outcome === 'unknown') return 'unknown';
   if (code === 'TooManyRequests') return 'limited';
   // The call lost to another client, for example one that holds the requested lock or semaphore permits.
-  if (code === 'Conflict' || code === 'Taken' || isContended === true) return 'conflict';
+  if (code === 'Conflict' || code === 'Taken' || code === 'Contended' || isContended === true) return 'conflict';
   return STORE_FAULTS.has(code) ? 'refused' : 'client';
 }
 
