@@ -19,7 +19,7 @@ async function callWithRetries(jitter: 'none' | 'full') {
     runtime: clock.runtime,
   });
   const call = policy.run(flakyService);
-  await clock.advance(60_000);
+  await clock.advance('1m');
   const result = await call;
   console.log(`jitter ${jitter}: ${result} after delays of ${delays.join(', ')} ms`);
 }

@@ -1,4 +1,5 @@
-import { areNonNegative, checkUsage } from '../base/options.ts';
+import { areNonNegative, checkUsage, type Duration } from '../base/options.ts';
+import { parseDuration } from '../duration.ts';
 import { type Platform, Runtime, type TimerHandle } from '../runtime/runtime.ts';
 
 /** The number of microtask rounds that `settle` waits for. It covers the longest promise chain in this package. */
@@ -79,8 +80,9 @@ export class VirtualPlatform implements Platform {
    * Advances the clock. Each timer fires at its due time. Promises triggered by one timer settle before the next timer
    * fires.
    */
-  async advance(forMs: number): Promise<void> {
-    checkUsage(areNonNegative(forMs), 'advance(5_000), in milliseconds');
+  async advance(duration: Duration): Promise<void> {
+    const forMs = typeof duration === 'string' ? parseDuration(duration) : duration;
+    checkUsage(areNonNegative(forMs), "advance(5_000), in milliseconds, or advance('5s')");
     const untilMs = this.#nowMs + forMs;
     await this.settle();
     while (this.#fireNext(untilMs)) await this.settle();

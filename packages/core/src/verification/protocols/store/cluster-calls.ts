@@ -68,6 +68,6 @@ export function runCall(
 
 function callError(code: string, isNotApplied: boolean): PolderError {
   const effect = isNotApplied ? 'It had no effect' : 'It may still take effect';
-  const message = `The request failed with ${code}. ${effect}. Ask a running member that reaches a majority.`;
+  const message = `The member could not complete the request (${code}). ${effect}. Ask a running member that reaches a majority.`;
   return Object.assign(new PolderError(code, message), { outcome: isNotApplied ? 'notApplied' : 'unknown' });
 }
