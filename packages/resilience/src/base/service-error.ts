@@ -198,6 +198,11 @@ function classifyStoreError(error: object): OutcomeClass | undefined {
   return STORE_FAULTS.has(code) ? 'refused' : 'client';
 }
 
+/** Whether a store's error promises that the call had no effect. It can speak only for its own attempt. */
+export function claimsNoEffect(error: unknown): boolean {
+  return asFields(error)['outcome'] === 'notApplied';
+}
+
 // ── reading fields ─────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Bounds the walk through an error's causes. */

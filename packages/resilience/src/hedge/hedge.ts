@@ -10,6 +10,7 @@ import {
 } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
 import { releaseResponse } from '../base/response.ts';
+import { claimsNoEffect } from '../base/service-error.ts';
 import type { Call, Work } from '../pipeline/call.ts';
 import type { Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
@@ -138,6 +139,10 @@ interface FinishedAttempt {
   readonly controller: AbortController;
 }
 
+function hadNoEffect({ outcome }: FinishedAttempt): boolean {
+  return !outcome.ok && claimsNoEffect(outcome.error);
+}
+
 /** The racing attempts of one call. */
 class HedgeRace {
   readonly #hedge: Hedge;
@@ -215,7 +220,8 @@ class HedgeRace {
       this.#finish({ ...attempt, outcome: { ok: false, error } });
       return;
     }
-    if (this.#firstFailure === null) this.#firstFailure = attempt;
+    if (this.#firstFailure === null || (hadNoEffect(this.#firstFailure) && !hadNoEffect(attempt)))
+      this.#firstFailure = attempt;
     else releaseResponse(attempt.outcome);
     // A failure does not trigger a hedge: retrying after a failure is the retry policy's job.
     if (this.#runningCount === 0) this.#finish(this.#firstFailure);

@@ -14,7 +14,7 @@ import {
 import { type GiveUpReason, type Outcome, type OutcomePredicate, ResilienceError } from '../base/outcome.ts';
 import { mayHaveBeenRedirected, observeRedirects } from '../base/redirects.ts';
 import { releaseResponse, retryAfterOf } from '../base/response.ts';
-import { detectLibraryRetries, isFromSafeRequest, type LibraryRetries } from '../base/service-error.ts';
+import { claimsNoEffect, detectLibraryRetries, isFromSafeRequest, type LibraryRetries } from '../base/service-error.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Context, FailedResponse } from '../pipeline/context.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
@@ -182,6 +182,8 @@ interface RetryState extends RetryProgress {
   readonly deadline: number;
   /** The serial number of the first failed attempt, or 0 if none has failed. */
   firstSerial: number;
+  /** The error of the last attempt that may have had an effect. */
+  ambiguousError?: unknown;
 }
 
 class RetryStage implements Stage {
@@ -241,6 +243,7 @@ class RetryStage implements Stage {
       retryAfterMs,
       deadline: Math.min(call.deadline, retryState.deadline),
     };
+    if (!outcome.ok && failure.ambiguous) retryState.ambiguousError = outcome.error;
     const decision = this.#core.decide(call.runtime.now(), retryState, failure, call.runtime.random);
     const attempt = retryState.failures;
     if (decision.type === 'retry') {
@@ -255,8 +258,9 @@ class RetryStage implements Stage {
       return RETRY;
     }
     call.reporter.gaveUp(attempt, decision.reason, outcome);
+    if (!outcome.ok && claimsNoEffect(outcome.error)) call.fail(retryState.ambiguousError ?? outcome.error);
     if (!outcome.ok)
-      this.#giveUpOnError(call, outcome.error, decision.reason, { first: retryState.firstSerial, last: serial });
+      this.#giveUpOnError(call, call.error, decision.reason, { first: retryState.firstSerial, last: serial });
     // Polling has exhausted the budget. Fail the call, because returning the last value would hide why polling stopped.
     else if (decision.reason === 'budget' && outcomeClass === 'success') call.fail(createBudgetError(outcome.value));
     else call.gaveUp = decision.reason;
