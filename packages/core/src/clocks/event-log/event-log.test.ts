@@ -2,7 +2,9 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { directCauses, shortestChain } from './causal-chain.ts';
 import type { EventId } from './event.ts';
+import { EventLog } from './event-log.ts';
 import type { EventRanges } from './event-ranges.ts';
+import { EventRecorder } from './event-recorder.ts';
 import { countRaces, findRaces } from './races.ts';
 import { type RandomRun, randomRun } from './random-run.test-support.ts';
 
@@ -144,3 +146,9 @@ function chainLengthsFrom({ predecessors }: RandomRun, from: EventId): Map<Event
   }
   return distances;
 }
+
+test('concurrent rejects a second event, because its result would pass for a yes', () => {
+  const recorder = new EventRecorder({ process: 'a', sink: () => {} });
+  const log = EventLog.from([recorder.local('first'), recorder.local('second')]);
+  expect(() => Reflect.apply(log.concurrent.bind(log), null, [0, 1])).toThrow('log.compare(a, b)');
+});

@@ -205,7 +205,14 @@ export class EventLog {
   }
 
   /** Returns all events that happened neither before nor after this one. O(processes · log(events)). */
-  concurrent(reference: EventReference): EventRanges {
+  concurrent(reference: EventReference): EventRanges;
+  concurrent(reference: EventReference, ...others: unknown[]): EventRanges {
+    // The result would pass for "yes". Two more arguments come from `map`.
+    if (others.length === 1)
+      throw invalidArgument(
+        'concurrent lists the events beside one event',
+        "log.compare(a, b) === 'concurrent', for two",
+      );
     const event = this.idOf(reference);
     const ownSlot = this.processSlotOf(event);
     return this.#buildRanges((slot) =>
