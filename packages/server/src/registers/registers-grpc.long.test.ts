@@ -157,5 +157,7 @@ test('an indeterminate write returns its tag and a non-retryable status', async 
   );
   expect(error.code).toBe(GrpcCode.unknown);
   const failures = error.details.map(({ value }) => Failure.decode(value));
-  expect(failures).toEqual([{ outcome: Failure_Outcome.UNKNOWN, code: 'NoMajority', reached: [1n], tag, reason: '' }]);
+  expect(failures).toEqual([
+    { outcome: Failure_Outcome.UNKNOWN, code: 'NoMajority', reached: [1n], tag, reason: unknownOutcomeError.reason },
+  ]);
 });

@@ -188,7 +188,7 @@ describe('a member with autoReplace', () => {
     expect(
       cluster.logs.filter((line) => /"stack"|--replace|Start it again|Check the peer|"peer rejected: c /.test(line)),
     ).toEqual([]);
-    await cluster.expectLog(/replacement: The leader has admitted this member with the new ID 4\. It resumes/);
+    await cluster.expectLog(/replacement: The leader has admitted this member with the new ID 4\. The next step/);
   });
 
   it.concurrent('quarantines a damaged log or identity file, and keeps at most two quarantine directories', async (context) => {
