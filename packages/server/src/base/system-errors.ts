@@ -74,7 +74,12 @@ export function toStoreFailure(error: unknown): DiskFailure {
 
 /** Converts a store's failure that the driver cannot retry, such as one during startup. */
 export function toFatalFailure(error: unknown): DiskFailure {
-  const { code, message } = error instanceof PolderError ? error : fatalSystemError('Cannot use the store', error);
+  // An error of the user's state machine keeps its code.
+  const hasOwnCode = typeof Object(error).code === 'string' && findSystemError(error) === null;
+  const { code, message } =
+    error instanceof PolderError || hasOwnCode
+      ? (error as PolderError)
+      : fatalSystemError('Cannot use the store', error);
   return { type: 'error', code, message };
 }
 
