@@ -117,13 +117,17 @@ async function catchUp({ start }: Program, isReportExpected: boolean): Promise<v
   const startOne = (name: string) => start({ name, members, network, timing, dataDirectory: temporaryDirectory() });
   const [a, b, c] = await Promise.all([startOne('a'), startOne('b'), startOne('c')]);
   await c.session();
-  network.cut('c');
   const session = await a.session();
-  for (let count = 0; count < 5; count++) await session.propose(1);
-  await Promise.all([a.snapshot(), b.snapshot()]);
-  network.heal();
-  await expect.poll(() => (isReportExpected ? reports.length > 0 : c.readLocal((total) => total === 5))).toBe(true);
-  expect(await session.propose(1)).toBe(6);
+  let expected = 0;
+  // The leader may still have the missed entries in its log. Then nothing is copied, and the round is repeated.
+  do {
+    network.cut('c');
+    for (let count = 0; count < 5; count++) expect(await session.propose(1)).toBe(++expected);
+    await Promise.all([a.snapshot(), b.snapshot()]);
+    network.heal();
+    await expect.poll(() => reports.length > 0 || c.readLocal((total) => total === expected)).toBe(true);
+  } while (isReportExpected && reports.length === 0 && expected < 200);
+  expect(await session.propose(1)).toBe(expected + 1);
 }
 
 /** The expected report if the callback throws or rejects, and if it resolves later. Null means that all works. */
