@@ -1,5 +1,6 @@
 /** Counts the keys of a range in bounded steps. The result is cached for the later pages of a paginated read. */
 import type { KeyRange } from './bounds.ts';
+import { countNetCreations } from './key-change-log.ts';
 import type { StepSize } from './step-size.ts';
 import { VersionWalk } from './version-walk.ts';
 import type { VersionsView } from './versioned-store.ts';
@@ -7,9 +8,11 @@ import type { VersionsView } from './versioned-store.ts';
 export class KeyCounter {
   readonly #stepSize: StepSize;
   readonly #revision: number;
-  /** Used at past revisions, where counting requires reading the versions. */
+  /** Reads the versions at a past revision. Its remaining range is what the tree and the corrections must cover. */
   readonly #walk: VersionWalk;
-  readonly #to: Uint8Array | null;
+  /** The segments of the key change log that are not subtracted yet. Null as long as the walk does the counting. */
+  #corrections: Uint8Array[] | null = null;
+  /** The key from which the tree has yet to count. */
   #from: Uint8Array | null;
   count = 0;
   stepCount = 0;
@@ -19,18 +22,30 @@ export class KeyCounter {
     this.#revision = revision;
     this.#walk = new VersionWalk(range, revision, stepSize);
     this.#from = range.from;
-    this.#to = range.to;
   }
 
-  /** Counts the next batch of keys. Returns true once all keys are counted. */
+  /** Counts the next batch of keys. Returns true once all are counted. The view's revision must not change. */
   step(view: VersionsView): boolean {
     this.stepCount++;
-    if (this.#revision < view.revision) {
-      this.count += this.#walk.next(view).length;
-      return this.#walk.isDone;
-    }
+    // At a past revision the walk always takes the first step, because a short range is cheaper than a long log.
+    if (this.#revision < view.revision && this.#corrections === null) return this.#countVersions(view);
+    const segment = this.#corrections?.pop();
+    if (segment === undefined) return this.#countCurrentKeys(view);
+    this.count -= countNetCreations(segment, this.#walk.remainingRange, this.#revision, view.revision);
+    return false;
+  }
+
+  #countVersions(view: VersionsView): boolean {
+    this.count += this.#walk.next(view).length;
+    if (this.#walk.isDone) return true;
+    this.#from = this.#walk.remainingRange.from;
+    this.#corrections = view.keyChanges?.segmentsAfter(this.#revision) ?? null;
+    return false;
+  }
+
+  #countCurrentKeys({ current }: VersionsView): boolean {
     if (this.#from === null) return true;
-    const { count, next } = view.current.countSome(this.#from, this.#to, this.#stepSize.maxCountedKeys);
+    const { count, next } = current.countSome(this.#from, this.#walk.remainingRange.to, this.#stepSize.maxCountedKeys);
     this.count += count;
     this.#from = next;
     return next === null;

@@ -7,6 +7,7 @@ import { assert, defined } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, compareBytes } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { Compaction } from './compaction.ts';
+import { KeyChangeLog } from './key-change-log.ts';
 import { type LeaseId, NO_LEASE } from './lease/lease.ts';
 import { MemoryStore } from './memory-store.ts';
 import type { OrderedStore } from './ordered-store.ts';
@@ -20,6 +21,8 @@ export interface VersionsView extends VersionStores {
   readonly revision: number;
   /** The compacted revision, or -1. */
   readonly compacted: number;
+  /** Speeds up counts at past revisions. It may also have changes that are newer than the view. */
+  readonly keyChanges?: KeyChangeLog;
 }
 
 /** Number of operations that this process has executed, including those inside transactions. */
@@ -48,6 +51,7 @@ export class VersionedStore implements VersionsView {
   /** Number of changes in the open transaction. */
   #changeCount = 0;
   #sizeBytes = 0;
+  #keyChanges = new KeyChangeLog();
   readonly #compaction: Compaction;
   readonly #reader = new VersionReader();
   /** For metrics only: it is not part of the state. */
@@ -91,6 +95,10 @@ export class VersionedStore implements VersionsView {
    */
   get scannedBytes(): number {
     return this.#reader.scannedBytes;
+  }
+
+  get keyChanges(): KeyChangeLog {
+    return this.#keyChanges;
   }
 
   get current(): OrderedStore<Version> {
@@ -139,7 +147,8 @@ export class VersionedStore implements VersionsView {
     let replaced: Version | undefined;
     this.#current.update(key, (previous) => {
       replaced = previous;
-      if (previous !== undefined) this.#supersede(previous, modRevision);
+      if (previous === undefined) this.#keyChanges.add(key, modRevision, 'created');
+      else this.#supersede(previous, modRevision);
       const version = {
         key: previous?.key ?? key,
         createRevision: previous?.createRevision ?? modRevision,
@@ -174,6 +183,7 @@ export class VersionedStore implements VersionsView {
     this.#supersede(previous, modRevision);
     this.#past.add(encodePastKey(revisionToGeneration(modRevision), key, modRevision, tombstone.sub), tombstone);
     this.#current.remove(key);
+    this.#keyChanges.add(key, modRevision, 'deleted');
     this.#recentChanges?.add(tombstone);
     this.#unreportedChanges?.push(tombstone);
     this.#sizeBytes += key.length;
@@ -203,6 +213,7 @@ export class VersionedStore implements VersionsView {
     assert(this.#changeCount === 0, 'the changes of a fork come first');
     this.#current.join(fork.#current);
     this.#past.join(fork.#past);
+    this.#keyChanges.append(fork.#keyChanges);
     this.#changeCount = fork.#changeCount;
     this.#sizeBytes += fork.#sizeBytes;
     this.#recentChanges?.addAll(fork.#unreportedChanges ?? []);
@@ -252,7 +263,13 @@ export class VersionedStore implements VersionsView {
   view(): VersionsView {
     assert(this.#changeCount === 0, 'no snapshot inside a transaction');
     const [current, past] = [this.#current.snapshot(), this.#past.snapshot()];
-    return { revision: this.#revision, compacted: this.#compactedRevision, current, past };
+    return {
+      revision: this.#revision,
+      compacted: this.#compactedRevision,
+      current,
+      past,
+      keyChanges: this.#keyChanges,
+    };
   }
 
   /** Replaces all versions with the staged ones. */
@@ -263,6 +280,7 @@ export class VersionedStore implements VersionsView {
     this.#compactedRevision = staged.compacted;
     this.#changeCount = 0;
     this.#sizeBytes = staged.sizeBytes;
+    this.#keyChanges = new KeyChangeLog(this.#revision);
     this.#compaction.reset();
     this.#recentChanges?.restart(this.#revision);
   }
@@ -286,6 +304,7 @@ export class VersionedStore implements VersionsView {
     this.#revision = reader.varint();
     this.#compactedRevision = reader.varint() - 1;
     this.#sizeBytes = reader.varint();
+    this.#keyChanges = new KeyChangeLog(this.#revision);
     if (this.#compactedRevision !== NEVER_COMPACTED) this.#compaction.restart();
   }
 
