@@ -3,7 +3,7 @@
  * depends only on the log, so all members reach the same verdict. Sessions never expire by time, because the members'
  * clocks could disagree about the expiry.
  */
-import type { ByteReader, ByteWriter, Entry } from '@polder/core';
+import { type ByteReader, ByteWriter, type Entry } from '@polder/core';
 
 /** Identifies a process by its member id and its incarnation number (`boot`). */
 export type Origin = Pick<NonNullable<Entry['origin']>, 'member' | 'boot'>;
@@ -14,6 +14,7 @@ export const MAX_SESSIONS = 4096;
 export const MAX_CACHED_RESULT_BYTES = 64 * 1024;
 /** Above this total, the results of the least recently used sessions are dropped. */
 const MAX_CACHED_BYTES = 32 * 1024 * 1024;
+const MAX_COPIED_RESULT_BYTES = 256;
 
 interface SessionRecord {
   readonly sequence: number;
@@ -94,18 +95,25 @@ export class SessionRecords {
 
   /**
    * Serializes the table. `withProposers` adds each record's proposer; it is true once the cluster has agreed on a
-   * state-machine version.
+   * state-machine version. Large results become chunks of their own, because copying them all would stall the member.
    */
-  save(writer: ByteWriter, withProposers: boolean): void {
+  encode(withProposers: boolean): Uint8Array[] {
+    const chunks: Uint8Array[] = [];
+    const writer = new ByteWriter();
     writer.varint(this.#records.size);
     for (const [id, { sequence, checksum, result, proposer, isProposerReplicated }] of this.#records) {
       writer.varint(id);
       writer.varint(sequence);
       writer.u32(checksum);
       writer.bool(result !== null);
-      if (result !== null) writer.bytes(result);
+      if (result !== null) {
+        writer.varint(result.length);
+        if (result.length <= MAX_COPIED_RESULT_BYTES) writer.raw(result);
+        else chunks.push(writer.take(), result);
+      }
       if (withProposers) saveProposer(writer, isProposerReplicated ? proposer : null);
     }
+    return [...chunks, writer.take()];
   }
 
   /** Throws `MalformedBytes`. */

@@ -5,7 +5,6 @@ import { mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import {
   ByteReader,
-  ByteWriter,
   PolderError,
   PROTOCOLS,
   type ProtocolName,
@@ -169,11 +168,9 @@ async function readState(backupPath: string): Promise<StateSnapshot> {
     readHeader: (reader) => newExecution().readRecord(reader),
     startDecoding: () => ({ write: (bytes) => chunks.push(new Uint8Array(bytes)), end: () => null }),
     install: ({ version }) => {
-      const writer = new ByteWriter();
-      newExecution(version).save(writer);
       chunks.reverse();
       const encoding = { isStateCopied: true, next: () => chunks.pop() ?? null };
-      snapshot = new StateSnapshot(FIRST_INDEX, writer.finish(), encoding);
+      snapshot = new StateSnapshot(FIRST_INDEX, newExecution(version).encodeRecord(), encoding);
     },
   });
   const decoder = new SnapshotDecoder(stage);
@@ -229,10 +226,7 @@ async function restoreOnDisk(
 
 /** Returns the commit record for a restored state. The record says that all entries up to `FIRST_INDEX` are applied. */
 export function encodeInitialRecord(term: number, version?: number): Uint8Array {
-  const writer = new ByteWriter();
-  writer.varint(term);
-  newExecution(version).save(writer);
-  return writer.finish();
+  return newExecution(version).encodeCommitRecord(term);
 }
 
 /**

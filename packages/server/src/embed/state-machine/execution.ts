@@ -6,7 +6,7 @@
 import {
   assert,
   type ByteReader,
-  type ByteWriter,
+  ByteWriter,
   crc32c,
   type Entry,
   PolderError,
@@ -19,7 +19,7 @@ import { classifyError } from '../../base/system-errors.ts';
 import { decodeEnvelope, type Envelope } from '../sessions/envelope.ts';
 import { type DedupVerdict, isSameProcess, type Origin, SessionRecords } from '../sessions/session-records.ts';
 import { requireSync } from './callbacks.ts';
-import { isJsonSafePrimitive, type Primitive } from './codec/codec.ts';
+import { concatBytes, isJsonSafePrimitive, type Primitive } from './codec/codec.ts';
 import type { ApplyContext, ValueCodec } from './state-machine.ts';
 
 const RECORD_FORMAT = 1;
@@ -191,12 +191,20 @@ export class Execution<Result> {
   /** Encodes a result and copies the bytes, because the codec may return its input. */
   readonly #encodeResult = (result: Result): Uint8Array => new Uint8Array(this.#options.resultCodec.encode(result));
 
-  save(writer: ByteWriter): void {
+  encodeRecord(): Uint8Array[] {
+    const writer = new ByteWriter();
     writeFormat(writer, RECORD_FORMAT, this.versionTracker.agreed - LEGACY_VERSION);
     writer.varint(this.#appliedIndex);
     writer.bytes(this.#configuration);
     this.#proposals.save(writer);
-    this.#sessions.save(writer, this.#tracksProposers);
+    return [writer.take(), ...this.#sessions.encode(this.#tracksProposers)];
+  }
+
+  /** The record that a state machine on disk commits with its state. `term` is that of the last applied entry. */
+  encodeCommitRecord(term: number): Uint8Array {
+    const writer = new ByteWriter();
+    writer.varint(term);
+    return concatBytes([writer.take(), ...this.encodeRecord()]);
   }
 
   /**

@@ -5,7 +5,7 @@
 import { types } from 'node:util';
 import {
   type ByteReader,
-  ByteWriter,
+  type ByteWriter,
   type Entry,
   PolderError,
   type RulesVersion,
@@ -175,12 +175,10 @@ export class ReplicatedMachine<Command, Result, State, View>
   openSnapshot(mayPostpone = false): SnapshotSource {
     // Finish copying for the previous snapshot before starting the next.
     this.#snapshot?.finishCopying();
-    const writer = new ByteWriter(1024);
-    this.#execution.save(writer);
     const gate = mayPostpone ? this.#options.formatGate : undefined;
     if (gate !== undefined) gate.postponement = null;
     const encoding = this.#startEncoding({ ...this.#snapshotOptions, onExtended: (path) => gate?.check(path) });
-    this.#snapshot = new StateSnapshot(this.appliedIndex(), writer.finish(), encoding);
+    this.#snapshot = new StateSnapshot(this.appliedIndex(), this.#execution.encodeRecord(), encoding);
     // Run one encoding step now, which is enough to copy a small state.
     this.#snapshot.prepare();
     return this.#snapshot;

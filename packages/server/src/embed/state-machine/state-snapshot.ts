@@ -14,7 +14,7 @@ const LENGTH_BYTES = 8;
 
 export class StateSnapshot implements SnapshotSource {
   readonly index: number;
-  #header: Uint8Array;
+  #header: readonly Uint8Array[];
   /** The encoding in progress, or null once it is finished or closed. */
   #encoding: StateEncoding | null;
   #chunks: Uint8Array[] = [];
@@ -23,7 +23,7 @@ export class StateSnapshot implements SnapshotSource {
   #nextChunkIndex = 0;
   #failure: Error | null = null;
 
-  constructor(index: number, header: Uint8Array, encoding: StateEncoding) {
+  constructor(index: number, header: readonly Uint8Array[], encoding: StateEncoding) {
     this.index = index;
     this.#header = header;
     this.#encoding = encoding;
@@ -58,19 +58,9 @@ export class StateSnapshot implements SnapshotSource {
       return false;
     }
     this.#encoding = null;
-    this.#currentChunk = this.#encodePrefix(this.#chunks.reduce((sum, { length }) => sum + length, 0));
+    this.#chunks = frameChunks(this.#header, this.#chunks);
+    this.#header = [];
     return true;
-  }
-
-  #encodePrefix(stateBytes: number): Uint8Array {
-    const writer = new ByteWriter(this.#header.length + 16);
-    writer.raw(this.#header);
-    writer.varint(stateBytes);
-    const prefix = new Uint8Array(LENGTH_BYTES + writer.length);
-    new DataView(prefix.buffer).setFloat64(0, writer.length + stateBytes);
-    prefix.set(writer.finish(), LENGTH_BYTES);
-    this.#header = EMPTY_BYTES;
-    return prefix;
   }
 
   read(maxBytes: number): Uint8Array {
@@ -107,9 +97,20 @@ export class StateSnapshot implements SnapshotSource {
   close(): void {
     this.#encoding = null;
     this.#chunks = [];
-    this.#header = EMPTY_BYTES;
+    this.#header = [];
     this.#currentChunk = EMPTY_BYTES;
   }
+}
+
+/** Adds the two lengths of the layout, without copying the chunks. */
+function frameChunks(header: readonly Uint8Array[], state: readonly Uint8Array[]): Uint8Array[] {
+  const sumLengths = (chunks: readonly Uint8Array[]): number => chunks.reduce((sum, { length }) => sum + length, 0);
+  const stateLength = new ByteWriter();
+  stateLength.varint(sumLengths(state));
+  const body = [...header, stateLength.take(), ...state];
+  const bodyLength = new Uint8Array(LENGTH_BYTES);
+  new DataView(bodyLength.buffer).setFloat64(0, sumLengths(body));
+  return [bodyLength, ...body];
 }
 
 /** Callbacks that decode and install the parts of a snapshot. */

@@ -10,7 +10,6 @@ import { join } from 'node:path';
 import {
   assert,
   ByteReader,
-  ByteWriter,
   type DiskBackedStateMachine,
   type DiskResult,
   type Entry,
@@ -251,9 +250,7 @@ export class DiskMachine<Command, Result, View>
   commit(): void {
     const { machine, execution, lastCommitted } = this.#state;
     if (execution.appliedIndex === lastCommitted.index) return;
-    const writer = new ByteWriter();
-    writer.varint(this.#lastTerm);
-    execution.save(writer);
+    const record = execution.encodeCommitRecord(this.#lastTerm);
     const fail = (cause: unknown): never => {
       if (isCorruptStore(cause) || this.#isShortage(cause)) throw cause;
       const description = `the state machine failed to commit its state after entry ${execution.appliedIndex}`;
@@ -264,7 +261,7 @@ export class DiskMachine<Command, Result, View>
       this.#options.wake?.();
     };
     try {
-      const result: unknown = machine.commit(writer.finish());
+      const result: unknown = machine.commit(record);
       // The next checkpoint reports a rejection.
       if (isThenable(result)) this.#pendingCommit = ignoreRejection(Promise.resolve(result).then(resume, fail));
     } catch (cause) {
