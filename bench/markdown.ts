@@ -12,3 +12,8 @@ export function formatInteger(value: number): string {
 export function formatCompact(value: number): string {
   return value < 10 ? value.toFixed(1) : formatInteger(value);
 }
+
+/** Formats a ratio, or nothing if a side was not measured. */
+export function formatQuotient(value: number | undefined, baseline: number | undefined): string {
+  return value === undefined || baseline === undefined ? '' : (value / baseline).toFixed(2);
+}

@@ -24,7 +24,7 @@ import { benchCpuAgainst, formatCpuAgainstTable } from './kv/cpu-against.ts';
 import { benchCpuRatio, formatCpuRatioTable } from './kv/cpu-ratio.ts';
 import { benchFailover, formatFailover, formatFailoverTable } from './kv/failover.ts';
 import { benchGrowth, formatGrowth, formatGrowthTable } from './kv/growth.ts';
-import { benchIdle, formatIdle, formatIdleTable, hadSpuriousElection } from './kv/idle.ts';
+import { benchIdle, formatIdleTable, hadSpuriousElection } from './kv/idle.ts';
 import { benchKv, formatKv, formatKvTable } from './kv/kv.ts';
 import { benchProfiles, formatProfiles } from './kv/profile.ts';
 import { benchReconnect, formatReconnect, formatReconnectTable } from './kv/reconnect.ts';
@@ -92,11 +92,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
     {
       isDefault: false,
       run: async (print, quick, options) => {
-        const reports = printReport(
-          await benchIdle(logProgress, quick, options),
-          options.markdown ? formatIdleTable : formatIdle,
-          print,
-        );
+        const reports = printReport(await benchIdle(logProgress, quick, options), formatIdleTable, print);
         if (hadSpuriousElection(reports)) process.exitCode = 1;
         return reports;
       },

@@ -10,13 +10,15 @@ export interface QueueUnderTest {
   readonly client: SubjectProcess<QueueCommands>;
 }
 
+export async function startPolderQueue(checkout?: string): Promise<QueueUnderTest> {
+  const servers = await Cluster.start({ name: 'polder', members: 3, checkout });
+  const endpoints = servers.members.map(({ address }) => address).join();
+  return { subject: 'polder', servers, client: await SubjectProcess.startQueue('polder', endpoints, checkout) };
+}
+
 /** Starts the queues under test. Polder's queue comes first in the result. */
 export async function startComparedQueues(hasRedis: boolean): Promise<QueueUnderTest[]> {
-  const cluster = await Cluster.start({ name: 'polder', members: 3 });
-  const endpoints = cluster.members.map(({ address }) => address).join();
-  const queues: QueueUnderTest[] = [
-    { subject: 'polder', servers: cluster, client: await SubjectProcess.startQueue('polder', endpoints) },
-  ];
+  const queues = [await startPolderQueue()];
   if (hasRedis) {
     const servers = await Redis.start();
     queues.push({

@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
+import { resolve } from 'node:path';
 import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { readResidentBytes } from '../kv/cluster.ts';
 import { track, untrack } from '../kv/tracked-resources.ts';
@@ -12,7 +12,7 @@ export class SubjectProcess<CommandMap = Commands> {
   readonly #exitRejection: Promise<never>;
 
   private constructor(program: string, subject: string, endpoint: string) {
-    const file = fileURLToPath(new URL(program, import.meta.url));
+    const file = resolve(import.meta.dirname, program);
     const [command, args] = withParentDeathSignal(process.execPath, [file, subject, endpoint]);
     this.#child = spawn(command, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], serialization: 'advanced' });
     this.#exitRejection = once(this.#child, 'exit').then(() => {
@@ -28,9 +28,14 @@ export class SubjectProcess<CommandMap = Commands> {
     return client;
   }
 
-  /** `endpoints` is a comma-separated list. */
-  static async startQueue(subject: QueueSubject, endpoints: string): Promise<SubjectProcess<QueueCommands>> {
-    const client = new SubjectProcess<QueueCommands>('queue-process.ts', subject, endpoints);
+  /** `endpoints` is a comma-separated list. With `checkout`, the process runs that checkout's client. */
+  static async startQueue(
+    subject: QueueSubject,
+    endpoints: string,
+    checkout?: string,
+  ): Promise<SubjectProcess<QueueCommands>> {
+    const folder = checkout === undefined ? import.meta.dirname : resolve(checkout, 'bench/client');
+    const client = new SubjectProcess<QueueCommands>(resolve(folder, 'queue-process.ts'), subject, endpoints);
     await client.#nextResponse();
     return client;
   }

@@ -20,6 +20,8 @@ export const MAX_BYTES_READ_WITH_16_WORKERS = 3_500;
 export const MAX_HISTORY_BYTES = 1_400;
 const FULL_PLAN = { rounds: 3, jobs: 5_000, limitMs: 15_000 } as const;
 const QUICK_PLAN = { rounds: 1, jobs: 3_000, limitMs: 6_000 } as const;
+/** Fresh members need this many rounds until V8 has optimized them. Each later setup gets one. */
+const FIRST_WARM_UP_ROUNDS = 4;
 
 type SetupName = keyof typeof WORKER_SETUPS;
 type WorkerSetup = (typeof WORKER_SETUPS)[SetupName];
@@ -74,8 +76,8 @@ export async function benchWorkers(
   for (const name of selection.setupNames) {
     const setup = WORKER_SETUPS[name];
     progress(`client: queue, shape ${name}`);
-    // The first round only warms V8 up.
-    await runRound(setup, 0);
+    const warmUpRounds = rows.length === 0 ? FIRST_WARM_UP_ROUNDS : 1;
+    for (let round = 0; round < warmUpRounds; round++) await runRound(setup, 0);
     for (const jobMs of selection.jobMs) {
       const results: DrainFigures[][] = [];
       for (let round = 0; round < rounds; round++) results.push(await runRound(setup, jobMs));

@@ -1,16 +1,18 @@
 /** Compares this checkout with another checkout (which must already be built), in alternating rounds. */
 import { loadavg } from 'node:os';
+import { startPolderQueue, stopComparedQueues } from '../client/compared-queues.ts';
+import { benchWorkers, selectWorkerSetups } from '../client/workers.ts';
 import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import { measurePutsWithWatches, preparePutsWithWatches } from '../size/size.ts';
 import { type Cost, StoreUnderTest } from '../size/subject.ts';
 import { Cluster } from './cluster.ts';
-import { type LoadSummary, measureAlternating, median, summarize, warmUpByCount } from './kv.ts';
+import { type LoadSummary, measureWarm, median, summarize, warmUpByCount } from './kv.ts';
 import { LoadGenerator, type Slice } from './load.ts';
 import { createKvRequests, type Operation } from './requests.ts';
 
-/** The values of `--row`. `waits` measures latencies, and the others measure throughput by value size. */
-const ROWS = ['small', '4k', '16k', '64k', 'waits'] as const;
+/** The values of `--row`. `waits` measures latencies, `queue` the time per job, and the others measure throughput by value size. */
+const ROWS = ['small', '4k', '16k', '64k', 'waits', 'queue'] as const;
 const LARGE_VALUE_BYTES = { '4k': 4_096, '16k': 16_384, '64k': 65_536 } as const;
 const CALLERS = [1, 16, 64, 256];
 const LARGE_VALUE_CALLERS = 64;
@@ -22,13 +24,7 @@ const LARGE_VALUE_ROUNDS = 3;
 const FULL_PLAN = { clusterCount: 3, rounds: 6, sliceMs: 700 } as const;
 const QUICK_PLAN = { clusterCount: 1, rounds: 3, sliceMs: 700 } as const;
 /** The checkouts also take turns during warm-up, because V8 shrinks the heap of a process that stays idle for long. */
-const WARM_UP = { rounds: 7, sliceMs: 1_000 } as const;
-/**
- * The plan for measuring with one caller. The caller uses a different connection in each round. A connection to the
- * leader is much faster than one to a follower, so every connection gets the same number of rounds. Many short rounds
- * limit the distortion from load spikes.
- */
-const SINGLE_CALLER = { rounds: 64, sliceMs: 100 } as const;
+const WARM_UP = { rounds: 4, sliceMs: 1_000 } as const;
 const WATCHES = 1_000;
 /** A large quota, because the history of large values is not compacted during a run. */
 const QUOTA_FLAGS = ['--quota-bytes', String(16 * 1024 ** 3)];
@@ -49,8 +45,9 @@ export interface CheckoutComparison {
 export async function benchAgainstCheckout(
   progress: (line: string) => void,
   quick: boolean,
-  { against, rows }: BenchOptions,
+  options: BenchOptions,
 ): Promise<CheckoutComparison> {
+  const { against, rows } = options;
   if (against === null) throw new Error('Specify the other checkout with --against CHECKOUT.');
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const checkouts = [undefined, against] as const;
@@ -58,6 +55,7 @@ export async function benchAgainstCheckout(
   for (const row of selectNames(ROWS, rows, '--row')) {
     progress(`measuring ${row}`);
     if (row === 'waits') times.push(...(await measureLatencies(checkouts, plan)));
+    else if (row === 'queue') times.push(...(await measureQueues(against, progress, options)));
     else loads.push(...(await measureOnFreshClusters(checkouts, row, plan)));
   }
   return { loads, times, load: loadavg()[0] ?? 0 };
@@ -91,13 +89,10 @@ async function measureOnFreshClusters(
 function measureSmallValues(checkouts: Checkouts, plan: Plan): Promise<Slices> {
   return withLoadGenerators(checkouts, { keys: 10_000, valueBytes: 256 }, async (generators) => {
     const rows = new Map<string, Pair<Slice[]>>();
-    for (const operation of ['put', 'read'] as const) {
+    for (const operation of ['put', 'read', 'serializable'] as const) {
       await measure(generators, operation, LARGE_VALUE_CALLERS, WARM_UP);
       for (const callers of CALLERS) {
-        // An extra warm-up: single-request batches take a code path that V8 has not optimized yet.
-        if (callers === 1) await measure(generators, operation, callers, plan);
-        const slices = await measure(generators, operation, callers, callers === 1 ? SINGLE_CALLER : plan);
-        rows.set(`${operation}, 256 B, ${callers} in flight`, slices);
+        rows.set(`${operation}, 256 B, ${callers} in flight`, await measure(generators, operation, callers, plan));
       }
     }
     return rows;
@@ -153,7 +148,7 @@ async function measure(
   plan: { readonly rounds: number; readonly sliceMs: number },
 ): Promise<Pair<Slice[]>> {
   const sliceRunners = generators.map((generator) => (ms: number) => generator.run(operation, callers, ms));
-  const [current = [], other = []] = await measureAlternating(sliceRunners, plan);
+  const [current = [], other = []] = await measureWarm(sliceRunners, callers, plan);
   return [current, other];
 }
 
@@ -184,6 +179,24 @@ async function measureLatencies(checkouts: Checkouts, { rounds }: Plan): Promise
   ];
   for (const subject of subjects) await subject.stop();
   return times;
+}
+
+async function measureQueues(
+  against: string,
+  progress: (line: string) => void,
+  options: BenchOptions,
+): Promise<CheckoutComparison['times']> {
+  const queues = [await startPolderQueue(), await startPolderQueue(against)];
+  const rows = await benchWorkers(queues, selectWorkerSetups(options), progress, options.quick);
+  await stopComparedQueues(queues);
+  return rows.flatMap(({ workers, concurrency, groups, jobMs, measured: [current, other] }) => {
+    if (current === undefined || other === undefined) return [];
+    const title = `1,000 jobs of ${jobMs} ms, ${workers} × ${concurrency}, ${groups} keys`;
+    return [
+      { title, ms: [1e6 / current.donePerSecond, 1e6 / other.donePerSecond] },
+      { title: `${title}: members' CPU`, ms: [current.serverCpuUs, other.serverCpuUs] },
+    ];
+  });
 }
 
 export function formatCheckoutComparison({ loads, times, load }: CheckoutComparison): string {

@@ -156,6 +156,13 @@ export function installedStores(): ComparedStore[] {
   return etcdVersion() === null ? ['polder'] : ['polder', 'etcd'];
 }
 
+/** This checkout's Polder, and then its peer: the checkout `against`, or else etcd if it is installed. */
+export function listContenders(against: string | null): Pick<ClusterOptions, 'name' | 'checkout'>[] {
+  return against === null
+    ? installedStores().map((name) => ({ name }))
+    : [{ name: 'polder' }, { name: 'polder', checkout: against }];
+}
+
 /** User and system time of a process since it was started. */
 export function readCpuMs(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');

@@ -28,16 +28,24 @@ interface Workload {
 
 interface Plan {
   readonly title: string;
+  /** Whether the same number of rounds is also measured before the warm-up. */
+  readonly hasColdRow: boolean;
   readonly warmUpRounds: number;
   readonly rounds: number;
   start(cluster: Cluster): Promise<Workload>;
+}
+
+interface Row {
+  readonly title: string;
+  readonly polderUs: number;
+  readonly etcdUs: number;
 }
 
 export interface CpuRatioReport {
   /** The version of etcd. */
   readonly etcd: string;
   /** User and system time of all members per operation. */
-  readonly rows: readonly { readonly title: string; readonly polderUs: number; readonly etcdUs: number }[];
+  readonly rows: readonly Row[];
   /** The machine's load average at the end of the run. */
   readonly load: number;
 }
@@ -49,7 +57,7 @@ export async function benchCpuRatio(
 ): Promise<CpuRatioReport> {
   const etcd = etcdVersion();
   if (etcd === null) throw new Error('etcd is not on PATH. Install it (Debian: etcd-server).');
-  const resultRows: CpuRatioReport['rows'][number][] = [];
+  const resultRows: Row[] = [];
   for (const row of selectNames(ROWS, rows, '--row')) {
     if (row === 'kubernetes' && !hasKubeApiServer()) {
       progress('skipping kubernetes: kube-apiserver is not on PATH (conda-forge: kubernetes-server)');
@@ -57,18 +65,16 @@ export async function benchCpuRatio(
     }
     progress(`measuring ${row}`);
     resultRows.push(
-      await compare(row === 'kubernetes' ? KUBERNETES_PLAN : createPutPlan(VALUE_BYTES[row], quick), against),
+      ...(await compare(row === 'kubernetes' ? KUBERNETES_PLAN : createPutPlan(VALUE_BYTES[row], quick), against)),
     );
   }
   return { etcd, rows: resultRows, load: loadavg()[0] ?? 0 };
 }
 
-/**
- * This plan has no warm-up rounds. Before the measurement, the members only serve kube-apiserver's startup requests.
- */
 const KUBERNETES_PLAN: Plan = {
   title: `create ${formatInteger(OBJECTS)} objects through kube-apiserver`,
-  warmUpRounds: 0,
+  hasColdRow: true,
+  warmUpRounds: 2 * OBJECT_ROUNDS,
   rounds: OBJECT_ROUNDS,
   start: async (cluster) => {
     const server = await KubeApiServer.start(cluster);
@@ -94,32 +100,37 @@ function createPutPlan(valueBytes: number, quick: boolean): Plan {
     return { runRound, stop: async () => loadGenerator.close() };
   };
   const title = `put, ${valueBytes / 1_024} KiB, ${CALLERS} in flight`;
-  return { title, warmUpRounds: quick ? 1 : 2, rounds: quick ? 3 : 6, start };
+  return { title, hasColdRow: false, warmUpRounds: quick ? 2 : 4, rounds: quick ? 3 : 6, start };
 }
 
 /**
  * Runs the plan on both stores in alternating rounds. Each cluster's CPU time is measured over the whole run, not just
  * its own rounds, because both stores defer work such as checkpoints.
  */
-async function compare(plan: Plan, checkout: string | null): Promise<CpuRatioReport['rows'][number]> {
-  const sides: { cluster: Cluster; workload: Workload; operations: number }[] = [];
+async function compare(plan: Plan, checkout: string | null): Promise<Row[]> {
+  const sides: { cluster: Cluster; workload: Workload }[] = [];
   for (const name of ['polder', 'etcd'] as const) {
     const cluster = await Cluster.start({ name, members: 3, checkout: checkout ?? undefined });
-    sides.push({ cluster, workload: await plan.start(cluster), operations: 0 });
+    sides.push({ cluster, workload: await plan.start(cluster) });
   }
-  for (let round = 0; round < plan.warmUpRounds; round++) for (const { workload } of sides) await workload.runRound();
-  const startCpuMs = sides.map(({ cluster }) => cluster.cpuMs());
-  for (let round = 0; round < plan.rounds; round++) {
-    for (const side of sides) side.operations += await side.workload.runRound();
-  }
-  const [polderUs = 0, etcdUs = 0] = sides.map(
-    ({ cluster, operations }, side) => (1_000 * (cluster.cpuMs() - (startCpuMs[side] ?? 0))) / operations,
-  );
+  const measure = async (title: string, rounds: number): Promise<Row> => {
+    const totals = sides.map((side) => ({ ...side, startCpuMs: side.cluster.cpuMs(), operations: 0 }));
+    for (let round = 0; round < rounds; round++) {
+      for (const total of totals) total.operations += await total.workload.runRound();
+    }
+    const [polderUs = 0, etcdUs = 0] = totals.map(
+      ({ cluster, startCpuMs, operations }) => (1_000 * (cluster.cpuMs() - startCpuMs)) / operations,
+    );
+    return { title, polderUs, etcdUs };
+  };
+  const cold = plan.hasColdRow ? [await measure(`${plan.title}, cold`, plan.rounds)] : [];
+  await measure('warm-up', plan.warmUpRounds);
+  const warm = await measure(plan.title, plan.rounds);
   for (const { cluster, workload } of sides) {
     await workload.stop();
     await cluster.stop();
   }
-  return { title: plan.title, polderUs, etcdUs };
+  return [warm, ...cold];
 }
 
 export function formatCpuRatioTable({ etcd, rows, load }: CpuRatioReport): string {

@@ -4,21 +4,25 @@ import { spawn } from 'node:child_process';
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withParentDeathSignal } from '@polder/test-support/child-processes';
-import { markdownTable } from '../markdown.ts';
-import { Cluster, installedStores, type StoreName } from './cluster.ts';
+import { formatQuotient, markdownTable } from '../markdown.ts';
+import { Cluster, listContenders, type StoreName } from './cluster.ts';
 import { track, untrack } from './tracked-resources.ts';
 
 const MEMBERS = 3;
 const MINUTES = 10;
-const QUICK_MINUTES = 1 / 3;
+const QUICK_MINUTES = 3.5;
+/** Until then, V8 still compiles the path of the heartbeats. */
+const WARM_FROM_MS = 180_000;
 const SETTLE_MS = 3_000;
 const SAMPLE_INTERVAL_MS = 30_000;
 
 export interface IdleOptions {
-  /** Duration of the run. Null means ten minutes, or twenty seconds with `--quick`. */
+  /** Duration of the run. Null means ten minutes, or three and a half with `--quick`. */
   readonly minutes: number | null;
   /** Number of busy-loop processes that compete for CPU. */
   readonly busy: number;
+  /** Another built checkout, which takes the place of etcd. */
+  readonly against: string | null;
 }
 
 export interface IdleReport {
@@ -28,6 +32,10 @@ export interface IdleReport {
   readonly load: number;
   /** CPU use of each member, as a fraction of one core. */
   readonly coreShares: readonly number[];
+  /** CPU use of all members in the first half minute, as a fraction of one core. */
+  readonly coldCoreShare: number;
+  /** The same from the fourth minute on, or null if the run was shorter. */
+  readonly warmCoreShare: number | null;
   /** Peak resident memory of each member. */
   readonly residentBytes: readonly number[];
   /** The number of term or leader changes, as seen by the member that saw the most. */
@@ -38,11 +46,12 @@ export interface IdleReport {
 export async function benchIdle(
   progress: (line: string) => void,
   quick: boolean,
-  { minutes, busy }: IdleOptions,
+  { minutes, busy, against }: IdleOptions,
 ): Promise<IdleReport[]> {
   const idleMs = (minutes ?? (quick ? QUICK_MINUTES : MINUTES)) * 60_000;
   const samplers: IdleSampler[] = [];
-  for (const name of installedStores()) samplers.push(new IdleSampler(await Cluster.start({ name, members: MEMBERS })));
+  for (const store of listContenders(against))
+    samplers.push(new IdleSampler(await Cluster.start({ ...store, members: MEMBERS })));
   const stopBusyLoops = spawnBusyLoops(busy, idleMs + 10 * SETTLE_MS);
   await sleep(SETTLE_MS);
   for (const sampler of samplers) await sampler.start();
@@ -72,12 +81,19 @@ function spawnBusyLoops(count: number, maxMs: number): () => void {
   return kill;
 }
 
+interface CpuReading {
+  readonly atMs: number;
+  readonly cpuMs: number;
+}
+
 class IdleSampler {
   readonly cluster: Cluster;
   #startMs = 0;
   #initialCpuMs: readonly number[] = [];
   #initialElectionCounts: readonly number[] = [];
   #elections = 0;
+  /** The total CPU time of the members, at the start and at each sample. */
+  readonly #readings: CpuReading[] = [];
   #peakResidentBytes: readonly number[];
 
   constructor(cluster: Cluster) {
@@ -89,9 +105,11 @@ class IdleSampler {
     this.#initialElectionCounts = await readElectionCounts(this.cluster);
     this.#startMs = performance.now();
     this.#initialCpuMs = this.cluster.cpuMsByMember();
+    this.#readings.push({ atMs: 0, cpuMs: this.cluster.cpuMs() });
   }
 
   async sample(): Promise<void> {
+    this.#readings.push({ atMs: performance.now() - this.#startMs, cpuMs: this.cluster.cpuMs() });
     const bytes = this.cluster.residentBytes();
     this.#peakResidentBytes = this.#peakResidentBytes.map((highest, i) => Math.max(highest, bytes[i] ?? 0));
     const counts = await readElectionCounts(this.cluster);
@@ -103,8 +121,16 @@ class IdleSampler {
     const coreShares = this.cluster.cpuMsByMember().map((cpuMs, i) => (cpuMs - (this.#initialCpuMs[i] ?? 0)) / idleMs);
     const { name: store } = this.cluster;
     const load = loadavg()[0] ?? 0;
-    return { store, idleMs, load, coreShares, residentBytes: this.#peakResidentBytes, elections: this.#elections };
+    const coldCoreShare = computeCoreShare(this.#readings.slice(0, 2)) ?? 0;
+    const warmCoreShare = computeCoreShare(this.#readings.filter(({ atMs }) => atMs >= WARM_FROM_MS));
+    const residentBytes = this.#peakResidentBytes;
+    return { store, idleMs, load, coreShares, coldCoreShare, warmCoreShare, residentBytes, elections: this.#elections };
   }
+}
+
+function computeCoreShare([first, ...rest]: readonly CpuReading[]): number | null {
+  const last = rest.at(-1);
+  return first === undefined || last === undefined ? null : (last.cpuMs - first.cpuMs) / (last.atMs - first.atMs);
 }
 
 /**
@@ -130,43 +156,18 @@ export function hadSpuriousElection(reports: readonly IdleReport[]): boolean {
   return reports.some(({ store, elections }) => store === 'polder' && elections > 0);
 }
 
-export function formatIdle(reports: readonly IdleReport[]): string {
-  const lines = ['store   idle s    load  % of a core, each member  resident MB, each member  elections'];
-  for (const { store, idleMs, load, coreShares, residentBytes, elections } of reports) {
-    lines.push(
-      [
-        store.padEnd(6),
-        (idleMs / 1_000).toFixed(0).padStart(6),
-        load.toFixed(1).padStart(6),
-        coreShares
-          .map((share) => (share * 100).toFixed(2))
-          .join('  ')
-          .padStart(24),
-        residentBytes
-          .map((bytes) => (bytes / 1e6).toFixed(0))
-          .join('  ')
-          .padStart(24),
-        String(elections).padStart(9),
-      ].join('  '),
-    );
-  }
-  if (hadSpuriousElection(reports)) lines.push('MISSED: Polder held an election while nothing failed.');
-  return lines.join('\n');
-}
-
-/** Formats the Markdown table for docs/BENCHMARKS.md. */
 export function formatIdleTable(reports: readonly IdleReport[]): string {
-  const formatRange = (values: readonly number[], digits: number): string =>
-    [Math.min(...values), Math.max(...values)].map((value) => value.toFixed(digits)).join('–');
-  const rows = reports.map(({ store, coreShares, residentBytes, elections }) => {
-    const percent = coreShares.map((share) => share * 100);
-    const megabytes = residentBytes.map((bytes) => bytes / 1e6);
-    return [
-      store === 'polder' ? 'Polder' : store,
-      formatRange(percent, 1),
-      formatRange(megabytes, 0),
-      String(elections),
-    ];
+  const toPercent = (share: number | null): number | undefined =>
+    share === null ? undefined : (100 * share) / MEMBERS;
+  const metrics: Record<string, (report: IdleReport) => number | undefined> = {
+    '% of a core, cold': ({ coldCoreShare }) => toPercent(coldCoreShare),
+    '% of a core, warm': ({ warmCoreShare }) => toPercent(warmCoreShare),
+    'resident MB': ({ residentBytes }) => Math.max(...residentBytes) / 1e6,
+  };
+  const rows = Object.entries(metrics).map(([title, metric]) => {
+    const values = reports.map(metric);
+    return [title, ...values.map((value) => value?.toFixed(2) ?? ''), formatQuotient(values[0], values[1])];
   });
-  return markdownTable(['', '% of a core', 'resident MB', 'elections'], rows);
+  const electionsRow = ['elections', ...reports.map(({ elections }) => String(elections)), ''];
+  return markdownTable(['an idle member', ...reports.map(({ store }) => store), 'ratio'], [...rows, electionsRow]);
 }

@@ -19,6 +19,14 @@ const QUICK_PLAN = { callers: [1, 64], rounds: 3, sliceMs: 700 } as const;
 /** Limits of the JIT warm-up, which is needed because cold code is several times slower. */
 const WARM_UP = { requests: 40_000, sliceMs: 1_000, maxSlices: 8 } as const;
 const WARM_UP_CALLERS = 64;
+/** Each row first runs its own workload, because V8 compiles other paths for small batches than for large ones. */
+const ROW_WARM_UP = { rounds: 1, sliceMs: 1_000 } as const;
+const SINGLE_CALLER_WARM_UP = { rounds: 6, sliceMs: 1_000 } as const;
+/**
+ * A single caller uses another connection in each round. A connection to the leader is much faster than one to a
+ * follower, so every connection gets the same number of rounds.
+ */
+const SINGLE_CALLER = { rounds: 32, sliceMs: 100 } as const;
 /** The `statfs` magic number of tmpfs. On tmpfs, fsync is free, so write benchmarks mean little. */
 const TMPFS = 0x01021994;
 
@@ -37,6 +45,8 @@ export interface LoadSummary {
 export interface Row {
   readonly operation: Operation;
   readonly callers: number;
+  /** Whether the members had just started, so that V8 had not optimized them. */
+  readonly isCold: boolean;
   readonly polder: LoadSummary;
   readonly etcd: LoadSummary | null;
 }
@@ -64,20 +74,20 @@ export async function benchKv(progress: (line: string) => void, quick: boolean):
       await LoadGenerator.start({ cluster, createRequests: createKvRequests, keys: KEYS, valueBytes: VALUE_BYTES }),
     );
   }
+  const measureRow = async (operation: Operation, callers: number, isCold = false): Promise<Row> => {
+    progress(`measuring ${operation}, callers: ${callers}`);
+    const measureFns = generators.map((generator) => (ms: number) => generator.run(operation, callers, ms));
+    const slices = await (isCold ? measureSingleCaller(measureFns) : measureWarm(measureFns, callers, plan));
+    const [polder, etcd] = slices.map(summarize);
+    if (polder === undefined) throw new Error('Polder has no measurements');
+    return { operation, callers, isCold, polder, etcd: etcd ?? null };
+  };
+  const coldRow = await measureRow('put', 1, true);
   await warmUp(generators);
   const rows: Row[] = [];
-  for (const operation of OPERATIONS) {
-    for (const callers of plan.callers) {
-      progress(`measuring ${operation}, callers: ${callers}`);
-      const measureFns = generators.map(
-        (generator) => (durationMs: number) => generator.run(operation, callers, durationMs),
-      );
-      const slices = await measureAlternating(measureFns, plan);
-      const [polder, etcd] = slices.map(summarize);
-      if (polder === undefined) throw new Error('Polder has no measurements');
-      rows.push({ operation, callers, polder, etcd: etcd ?? null });
-    }
-  }
+  for (const operation of OPERATIONS)
+    for (const callers of plan.callers) rows.push(await measureRow(operation, callers));
+  rows.push(coldRow);
   for (const generator of generators) {
     generator.close();
     await generator.cluster.stop();
@@ -127,15 +137,32 @@ export async function measureAlternating(
   return slices;
 }
 
+/** Like `measureAlternating`, after a warm-up with the same workload. */
+export async function measureWarm(
+  measureFns: readonly MeasureSlice[],
+  callers: number,
+  plan: Parameters<typeof measureAlternating>[1],
+): Promise<Slice[][]> {
+  await measureAlternating(measureFns, callers === 1 ? SINGLE_CALLER_WARM_UP : ROW_WARM_UP);
+  return callers === 1 ? measureSingleCaller(measureFns) : measureAlternating(measureFns, plan);
+}
+
+/** Merges each store's short slices into one, because their median would hide the checkpoints. */
+async function measureSingleCaller(measureFns: readonly MeasureSlice[]): Promise<Slice[][]> {
+  return (await measureAlternating(measureFns, SINGLE_CALLER)).map((slices) => [mergeSlices(slices)]);
+}
+
+function mergeSlices(slices: readonly Slice[]): Slice {
+  const sum = (field: Exclude<keyof Slice, 'latenciesMs'>): number =>
+    slices.reduce((total, slice) => total + slice[field], 0);
+  const latenciesMs = Float64Array.from(slices.flatMap((slice) => [...slice.latenciesMs]));
+  return { seconds: sum('seconds'), latenciesMs, serverCpuMs: sum('serverCpuMs'), loaderCpuMs: sum('loaderCpuMs') };
+}
+
 /** Throughput and CPU are medians over the slices. Latency percentiles are computed over all requests. */
 export function summarize(slices: readonly Slice[]): LoadSummary {
-  const latenciesMs = new Float64Array(slices.reduce((sum, slice) => sum + slice.latenciesMs.length, 0));
-  let count = 0;
-  for (const slice of slices) {
-    latenciesMs.set(slice.latenciesMs, count);
-    count += slice.latenciesMs.length;
-  }
-  latenciesMs.sort();
+  const latenciesMs = mergeSlices(slices).latenciesMs.sort();
+  const count = latenciesMs.length;
   const quantile = (fraction: number): number => latenciesMs[Math.min(count - 1, Math.floor(count * fraction))] ?? 0;
   const medianOverSlices = (measure: (slice: Slice) => number): number => median(slices.map(measure));
   return {
@@ -198,11 +225,11 @@ export function formatTimesTable(stores: readonly (readonly [string, readonly nu
 /** Formats the Markdown table for docs/BENCHMARKS.md: throughput and CPU of both stores, and their ratios. */
 export function formatKvTable({ rows }: KvReport): string {
   const columns = ['Polder/s', 'etcd/s', 'throughput', 'p99', 'Polder µs', 'etcd µs', 'CPU'];
-  const lines = rows.map(({ operation, callers, polder, etcd }) => {
+  const lines = rows.map(({ operation, callers, isCold, polder, etcd }) => {
     const ratioToEtcd = (metric: (summary: LoadSummary) => number): string =>
       etcd === null ? '' : (metric(polder) / metric(etcd)).toFixed(2);
     return [
-      OPERATION_LABELS[operation],
+      `${OPERATION_LABELS[operation]}${isCold ? ', cold' : ''}`,
       String(callers),
       formatInteger(polder.opsPerSecond),
       etcd === null ? '' : formatInteger(etcd.opsPerSecond),
@@ -216,9 +243,9 @@ export function formatKvTable({ rows }: KvReport): string {
   return markdownTable(['operation', 'callers', ...columns], lines);
 }
 
-function formatLine({ operation, callers }: Row, store: string, summary: LoadSummary): string {
+function formatLine({ operation, callers, isCold }: Row, store: string, summary: LoadSummary): string {
   return [
-    operation.padEnd(12),
+    `${operation}${isCold ? ', cold' : ''}`.padEnd(12),
     String(callers).padStart(7),
     store.padEnd(6),
     summary.opsPerSecond.toFixed(0).padStart(11),

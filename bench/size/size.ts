@@ -48,6 +48,9 @@ interface Row {
   readonly run: (subject: StoreUnderTest, keys: number, revisions: Revisions, round: number) => Promise<void>;
 }
 
+/** Each page starts at another key, so that Polder cannot reuse the count of an earlier one. */
+let pagesRead = 0;
+
 /** The order matters, because the later rows modify the data. */
 const ROWS: readonly Row[] = [
   {
@@ -61,7 +64,7 @@ const ROWS: readonly Row[] = [
     title: `read ${PAGE_KEYS.toLocaleString('en')} keys at an old revision`,
     isRepeatable: true,
     run: (subject, keys, { afterFill: revision }) =>
-      subject.range(keys / 10, PAGE_KEYS / 2, { limit: PAGE_KEYS, revision }),
+      subject.range(keys / 10 + (pagesRead++ % (keys / 2)), PAGE_KEYS / 2, { limit: PAGE_KEYS, revision }),
   },
   {
     name: 'count',
