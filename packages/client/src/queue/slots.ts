@@ -20,9 +20,9 @@ const PREFETCH_MS = 100;
  */
 const PREFETCH_ROUNDS = 6;
 const MAX_PREFETCH_MS = 250;
-const MAX_PREFETCH = 64;
-/** Each measured job duration allows this many more prefetched jobs (see `#sampleCount`). */
-const PREFETCH_PER_SAMPLE = 4;
+const MAX_PREFETCH = 200;
+/** The prefetch limit is this factor times the square of `#sampleCount`: 4 jobs after one sample, and all after eight. */
+const PREFETCH_RAMP = 4;
 /** Prefetched jobs that have not started after this time are released to other workers. */
 const RELEASE_AFTER_MS = 500;
 /**
@@ -127,7 +127,7 @@ export class Slots<T> {
       roundMs === null ? 0 : Math.min(MAX_PREFETCH_MS, Math.max(PREFETCH_MS, PREFETCH_ROUNDS * roundMs));
     const target = Math.min(
       MAX_PREFETCH,
-      PREFETCH_PER_SAMPLE * this.#sampleCount,
+      PREFETCH_RAMP * this.#sampleCount ** 2,
       this.#estimateCompletions(prefetchMs),
     );
     const prefetchCount = this.#prefetched.length <= target / 2 ? target - this.#prefetched.length : 0;
