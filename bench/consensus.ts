@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { Cluster } from './kv/cluster.ts';
 import { describeMachine, type LoadSummary, measureAlternating, summarize, warmUpByCount } from './kv/kv.ts';
 import { LoadGenerator } from './kv/load.ts';
-import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
+import { formatCompact, formatInteger, formatQuotient, markdownTable } from './markdown.ts';
 import { createPolderRequests } from './registers/requests.ts';
 
 type WriteOperation = 'put' | 'strong write';
@@ -95,7 +95,18 @@ export function createKeyFlags(protocol: string, memberCount: number, memberName
 
 /** Formats the Markdown table for docs/BENCHMARKS.md. */
 export function formatConsensusTable({ rows, load }: ConsensusReport): string {
-  const header = ['protocol', 'members', 'callers', 'writes/s', 'median ms', 'p99 ms', 'CPU µs per write'];
+  const header = [
+    'protocol',
+    'members',
+    'callers',
+    'writes/s',
+    'median ms',
+    'p99 ms',
+    'CPU µs per write',
+    'ratio to Raft',
+  ];
+  const findRaft = (members: number, callers: number): Row | undefined =>
+    rows.find((row) => row.protocol === 'Raft' && row.members === members && row.callers === callers);
   const lines = rows.map(({ protocol, members, callers, opsPerSecond, p50Ms, p99Ms, serverCpuUs }) => [
     protocol,
     String(members),
@@ -104,6 +115,7 @@ export function formatConsensusTable({ rows, load }: ConsensusReport): string {
     formatCompact(p50Ms),
     formatCompact(p99Ms),
     formatInteger(serverCpuUs),
+    formatQuotient(opsPerSecond, findRaft(members, callers)?.opsPerSecond),
   ]);
   return `${markdownTable(header, lines)}\n\nFinal load average: ${load.toFixed(1)}`;
 }

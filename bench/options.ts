@@ -7,6 +7,8 @@ export interface BenchOptions {
   readonly markdown: boolean;
   /** Whether to do a shorter, less accurate run. */
   readonly quick: boolean;
+  /** How often each benchmark runs. With several runs, its Markdown table has medians and ranges. */
+  readonly runs: number;
   /** Duration of the `idle`, `queue-soak` and `registers` benchmarks. */
   readonly minutes: number | null;
   /** Number of busy-loop processes that compete for CPU during `idle`. */
@@ -41,6 +43,7 @@ export function parseOptions(args: readonly string[]): { names: string[]; option
       json: { type: 'boolean', default: false },
       markdown: { type: 'boolean', default: false },
       quick: { type: 'boolean', default: false },
+      runs: { type: 'string', default: '1' },
       minutes: { type: 'string' },
       busy: { type: 'string', default: '0' },
       row: { type: 'string', multiple: true, default: [] },
@@ -53,9 +56,11 @@ export function parseOptions(args: readonly string[]): { names: string[]; option
     },
   });
   const { json, markdown, quick, minutes, busy, row, size, axis, out = null, against = null } = values;
+  const runs = parseNumber('--runs', values.runs, 99);
   const options = {
     json,
-    markdown,
+    markdown: markdown || runs > 1,
+    runs,
     quick,
     minutes: minutes === undefined ? null : parseNumber('--minutes', minutes, 24 * 60),
     busy: parseNumber('--busy', busy, 64),

@@ -40,6 +40,7 @@ import { runRegistersBenchmarks } from './registers/all.ts';
 import { benchResilience, formatResilience } from './resilience/resilience.ts';
 import { formatRestReport, formatRestTable } from './rest/report.ts';
 import { benchRest } from './rest/rest.ts';
+import { combineRuns } from './runs.ts';
 import { benchSimulator, formatSimulator } from './simulator.ts';
 import { formatSizeReport, formatSizeTable } from './size/report.ts';
 import { benchSize } from './size/size.ts';
@@ -203,6 +204,22 @@ function createRunner<Report>(
     printReport(await bench(logProgress, quick, options), options.markdown ? formatTable : format, print);
 }
 
+/** Creates a runner for `--runs`. It shows each run as progress, and returns the data of all. */
+function repeatRunner(run: Benchmark['run']): Benchmark['run'] {
+  return async (print, quick, options) => {
+    const reports: unknown[] = [];
+    const outputs: string[] = [];
+    while (outputs.length < options.runs) {
+      let output = '';
+      reports.push(await run((text) => (output += `${text}\n`), quick, options));
+      logProgress(output);
+      outputs.push(output);
+    }
+    print(combineRuns(outputs));
+    return reports;
+  };
+}
+
 /** Writes to stderr, because stdout carries the data. */
 function logProgress(line: string): void {
   console.error(line);
@@ -232,7 +249,8 @@ async function main(args: readonly string[]): Promise<void> {
   print(`${machine.cores} x ${machine.cpu}, Node ${machine.node}, load before: ${load}`);
   const reports: Record<string, unknown> = { machine };
   for (const [name, { isDefault, run }] of BENCHMARKS) {
-    if (names.length === 0 ? isDefault : names.includes(name)) reports[name] = await run(print, quick, options);
+    const runner = options.runs > 1 ? repeatRunner(run) : run;
+    if (names.length === 0 ? isDefault : names.includes(name)) reports[name] = await runner(print, quick, options);
   }
   if (json) console.log(JSON.stringify(reports, null, 2));
 }

@@ -14,7 +14,7 @@ import { measureSlice } from './embedded.ts';
 import { type EmbeddedCluster, startEmbeddedCluster } from './embedded-cluster.ts';
 import { type EmbeddedMember, SCHEMA } from './embedded-member.ts';
 import { describeMachine, median } from './kv/kv.ts';
-import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
+import { formatInteger, markdownTable } from './markdown.ts';
 import type { BenchOptions } from './options.ts';
 
 const CALLERS = [1, 16, 64] as const;
@@ -182,11 +182,7 @@ class LocalSqlite {
 }
 
 export function formatSqliteTable({ other, rows, load }: SqliteReport): string {
-  const lines = rows.map(({ what, perSecond, timesPlain }) => [
-    what,
-    formatInteger(perSecond),
-    formatCompact(timesPlain),
-  ]);
+  const lines = rows.map(({ what, perSecond, timesPlain }) => [what, formatInteger(perSecond), timesPlain.toFixed(2)]);
   const table = markdownTable(['', 'per second', `ratio to ${other}`], lines);
   return `${table}\n\nFinal load average: ${load.toFixed(1)}`;
 }

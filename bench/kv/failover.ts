@@ -137,5 +137,8 @@ export function formatFailover(reports: readonly FailoverResult[]): string {
 
 /** Formats the Markdown table for docs/BENCHMARKS.md. */
 export function formatFailoverTable(reports: readonly FailoverResult[]): string {
-  return formatTimesTable(reports.map(({ title, loss, outagesMs }) => [`${title}, ${loss}`, outagesMs]));
+  const findEtcd = (loss: FailureMode) => reports.find((each) => each.store === 'etcd' && each.loss === loss);
+  return formatTimesTable(
+    reports.map(({ title, loss, outagesMs }) => [`${title}, ${loss}`, outagesMs, findEtcd(loss)?.outagesMs]),
+  );
 }

@@ -5,7 +5,7 @@
 import { mkdirSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
-import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
+import { formatInteger, formatQuotient, markdownTable } from '../markdown.ts';
 import { selectNames } from '../options.ts';
 import { Cluster, installedStores, type StoreName } from './cluster.ts';
 import { type LoadSummary, measureAlternating, summarize, warmUpByCount } from './kv.ts';
@@ -200,24 +200,20 @@ export function formatGrowth({ file, seconds, points }: GrowthReport): string {
   return [...lines, `chart written to ${file}, after ${seconds.toFixed(0)} s`].join('\n');
 }
 
-/** Formats the Markdown table for docs/BENCHMARKS.md, with both stores in each row. */
+/** Formats the Markdown table for docs/BENCHMARKS.md, with ratios to etcd. */
 export function formatGrowthTable({ points }: GrowthReport): string {
-  const columns: readonly (readonly [string, (point: StorePoint) => string])[] = [
-    ['/s', ({ put }) => formatInteger(put.opsPerSecond)],
-    [' p99 ms', ({ put }) => formatCompact(put.p99Ms)],
-    [' CPU µs', ({ put }) => formatInteger(put.serverCpuUs)],
-    [' MB on disk', ({ diskBytes }) => formatInteger(diskBytes / 1e6)],
-  ];
-  const header = ['', ...columns.flatMap(([name]) => [`Polder${name}`, `etcd${name}`])];
+  const metrics: Record<string, (point: StorePoint) => number> = {
+    throughput: ({ put }) => put.opsPerSecond,
+    p99: ({ put }) => put.p99Ms,
+    CPU: ({ put }) => put.serverCpuUs,
+  };
   const rows = points.map(({ axis, value, measured, missing }) => {
     const [polder, etcd] = (['polder', 'etcd'] as const).map((name) => measured.find(({ store }) => store === name));
     const title = `${AXES.find(({ name }) => name === axis)?.title}: ${formatInteger(value)}${missing === null ? '' : ` (${missing})`}`;
     return [
       title,
-      ...columns.flatMap(([, formatCell]) =>
-        [polder, etcd].map((point) => (point === undefined ? '' : formatCell(point))),
-      ),
+      ...Object.values(metrics).map((metric) => formatQuotient(polder && metric(polder), etcd && metric(etcd))),
     ];
   });
-  return markdownTable(header, rows);
+  return markdownTable(['Polder / etcd', ...Object.keys(metrics)], rows);
 }

@@ -5,7 +5,7 @@
 import { statfsSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { etcdVersion } from '@polder/test-support/etcd-process';
-import { formatInteger, markdownTable } from '../markdown.ts';
+import { formatInteger, formatQuotient, markdownTable } from '../markdown.ts';
 import { Cluster, installedStores } from './cluster.ts';
 import { LoadGenerator, type Slice } from './load.ts';
 import { createKvRequests, type Operation } from './requests.ts';
@@ -210,15 +210,22 @@ const OPERATION_LABELS: Readonly<Record<Operation, string>> = {
   serializable: 'serializable read',
 };
 
-/** Formats a table with one row per store: the median, minimum and maximum time over all rounds. */
-export function formatTimesTable(stores: readonly (readonly [string, readonly number[]])[]): string {
-  const lines = stores.map(([store, timesMs]) => {
+/** Formats a table with one row per store: the median, minimum and maximum time over all rounds, and the ratio to etcd's median. */
+export function formatTimesTable(
+  stores: readonly (readonly [store: string, timesMs: readonly number[], etcdMs: readonly number[] | undefined])[],
+): string {
+  const lines = stores.map(([store, timesMs, etcdMs]) => {
     const figures = [median(timesMs), Math.min(...timesMs), Math.max(...timesMs)].map(
       (ms) => `${formatInteger(ms)} ms`,
     );
-    return [store === 'polder' ? 'Polder' : store, ...figures, String(timesMs.length)];
+    return [
+      store === 'polder' ? 'Polder' : store,
+      ...figures,
+      String(timesMs.length),
+      formatQuotient(median(timesMs), etcdMs && median(etcdMs)),
+    ];
   });
-  const table = markdownTable(['', 'median', 'min', 'max', 'rounds'], lines);
+  const table = markdownTable(['', 'median', 'min', 'max', 'rounds', 'ratio'], lines);
   return `${table}\n\nFinal load average: ${describeMachine().load.toFixed(1)}`;
 }
 

@@ -123,5 +123,5 @@ export function formatStartupText(reports: readonly StartupReport[]): string {
 
 /** Formats the Markdown table for docs/BENCHMARKS.md. */
 export function formatStartupTable(reports: readonly StartupReport[]): string {
-  return formatTimesTable(reports.map(({ store, firstWritesMs }) => [store, firstWritesMs]));
+  return formatTimesTable(reports.map(({ store, firstWritesMs }) => [store, firstWritesMs, reports[1]?.firstWritesMs]));
 }

@@ -15,7 +15,7 @@ import {
 } from '../kv/kv.ts';
 import { LoadGenerator } from '../kv/load.ts';
 import { createKvRequests } from '../kv/requests.ts';
-import { formatInteger, markdownTable } from '../markdown.ts';
+import { formatInteger, formatQuotient, markdownTable } from '../markdown.ts';
 import { createPolderRequests, REGISTER_OPERATIONS, REGISTER_WRITES, type RegisterOperation } from './requests.ts';
 
 const MEMBERS = 3;
@@ -177,14 +177,18 @@ export function formatRegisters(report: RegistersReport): string {
 /** Formats the table for docs/BENCHMARKS.md, with one row per operation and one column per caller count. */
 export function formatRegistersTable({ rows, load }: RegistersReport): string {
   const callerCounts = [...new Set(rows.map(({ callers }) => String(callers)))];
+  const etcdRows = rows.filter(({ operation }) => operation === 'etcd put');
   const header = [
     'operation',
-    ...['requests/s', 'p99 ms', 'CPU µs'].flatMap((metric) => callerCounts.map((count) => `${metric} (${count})`)),
+    ...['ratio to etcd put', 'requests/s', 'p99 ms', 'CPU µs'].flatMap((metric) =>
+      callerCounts.map((count) => `${metric} (${count})`),
+    ),
   ];
   const lines = [...new Set(rows.map(({ operation }) => operation))].map((operation) => {
     const summaries = rows.filter((row) => row.operation === operation).map((row) => row.measured);
     return [
       operation,
+      ...summaries.map(({ opsPerSecond }, i) => formatQuotient(opsPerSecond, etcdRows[i]?.measured.opsPerSecond)),
       ...summaries.map(({ opsPerSecond }) => formatInteger(opsPerSecond)),
       ...summaries.map(({ p99Ms }) => p99Ms.toFixed(2)),
       ...summaries.map(({ serverCpuUs }) => formatInteger(serverCpuUs)),
