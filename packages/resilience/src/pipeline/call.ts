@@ -1,4 +1,4 @@
-import { invalidOption } from '../base/options.ts';
+import { type Duration, invalidOption, toDurationMs } from '../base/options.ts';
 import {
   createRejection,
   type Degradation,
@@ -9,6 +9,7 @@ import {
   type ResilienceError,
 } from '../base/outcome.ts';
 import type { Runtime } from '../runtime/runtime.ts';
+import { CallTimer } from './call-timer.ts';
 import { Context, cancelWithSignal, FailedResponse, findBodyStream } from './context.ts';
 import type { Reporter } from './reporter.ts';
 import { REJECTED, type Waiter } from './stage.ts';
@@ -22,6 +23,8 @@ export interface RunOptions {
    * response, the response body is aborted.
    */
   readonly signal?: AbortSignal | undefined;
+  /** Acts like an outermost timeout policy for this call. The policies' timeouts still apply. Default: 0, for none. */
+  readonly timeout?: Duration | null | undefined;
   /** Whether the work is safe to execute twice. Overrides the retry policy's option. */
   readonly idempotent?: boolean | undefined;
   /** Calls with a higher priority leave a bulkhead's queue first. Default: 0. */
@@ -104,6 +107,8 @@ export class Call {
 
   /** The caller's signals, which cancel the call. */
   #signals: readonly AbortSignal[] = NO_SIGNALS;
+  /** The timer of the call's own `timeout`. */
+  #timer: CallTimer | null = null;
   #cancelDepth = NOT_CANCELLED;
   #cancelError: unknown = undefined;
   /** Whether the stage that cancelled the call waits for the running work to settle. */
@@ -125,7 +130,7 @@ export class Call {
     this.deadline = options.parent?.deadline ?? Infinity;
   }
 
-  /** Subscribes to the caller's signals. Returns false if one is invalid or already aborted. */
+  /** Subscribes to the caller's signals and starts its timeout. Returns false if one is invalid or already aborted. */
   open(): boolean {
     if (this.options === undefined) return true;
     const signals = getCallerSignals(this.options);
@@ -139,14 +144,29 @@ export class Call {
         return false;
       }
     }
+    try {
+      this.#startTimer(this.options.timeout);
+    } catch (error) {
+      this.fail(error);
+      return false;
+    }
     for (const signal of signals) signal.addEventListener('abort', this);
     this.#signals = signals;
     return true;
   }
 
+  #startTimer(timeout: RunOptions['timeout']): void {
+    // Callers may forward the options of an HTTP client, whose `timeout` can be false (ky) or an object (got).
+    if ((typeof timeout !== 'number' && typeof timeout !== 'string') || timeout === Infinity) return;
+    const afterMs = toDurationMs(timeout, 'timeout');
+    if (afterMs === 0) return;
+    this.#timer = new CallTimer(this, { name: this.reporter.pipeline, afterMs, coversBody: true }, CALLER_DEPTH, false);
+  }
+
   /** Unsubscribes from the caller's signals, but lets them abort a response body that is still unread. */
   close(): void {
-    if (!this.hasSignals) return;
+    this.#timer?.onCallLeave(this);
+    if (this.#signals.length === 0) return;
     const body = this.unreadBody();
     for (const signal of this.#signals) {
       signal.removeEventListener('abort', this);
@@ -165,8 +185,8 @@ export class Call {
   }
 
   /** Whether anybody outside the frame can cancel the call. */
-  get hasSignals(): boolean {
-    return this.#signals.length > 0;
+  get canCallerCancel(): boolean {
+    return this.#signals.length > 0 || this.#timer !== null;
   }
 
   /** Whether this attempt is a retry, or runs within a retry of the enclosing call. */
@@ -176,7 +196,7 @@ export class Call {
 
   /** Returns the options that a branch passes to one of its inner calls. */
   innerOptions(context: Context, signal: AbortSignal): CallOptions {
-    return { ...this.options, parent: context, signal, attempt: context.attempt, failure: this.error };
+    return { ...this.options, parent: context, signal, timeout: null, attempt: context.attempt, failure: this.error };
   }
 
   /** Rejects the call on behalf of a stage. */

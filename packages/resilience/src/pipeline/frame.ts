@@ -130,7 +130,7 @@ export class Frame {
       if (isEntering && depth === innermostDepth && call.begin()) {
         try {
           const result = this.#startWork(work, call);
-          call.onResult(await (this.#canCancel || call.hasSignals ? call.race(result) : result));
+          call.onResult(await (this.#canCancel || call.canCallerCancel ? call.race(result) : result));
         } catch (error) {
           call.failWith(error);
         }

@@ -56,8 +56,10 @@ export const SERVICE_DEFAULTS = {
   fetch: undefined,
 } as const;
 
-/** The `init` argument of `fetch`, with two more options. */
+/** The `init` argument of `fetch`, with three more options. */
 export interface ServiceInit extends RequestInit {
+  /** Time limit for this call. The service's timeouts still apply. Default: 0, for none. */
+  readonly timeout?: Duration | null | undefined;
   /** Whether the request may be retried. Default: true for GET, HEAD and OPTIONS. */
   readonly idempotent?: boolean | undefined;
   /** The cache key for `coalesce` and `staleCache`. */
@@ -103,10 +105,16 @@ export class Service<Substitute = never, RequiredOptions extends RunOptionName =
     ...[init]: FetchInitArgs<RequiredOptions>
   ): Promise<Response | Substitute> => {
     const request = copyFetchArguments(input, init, ['idempotent', 'key']);
-    const { idempotent, key } = (init ?? {}) as ServiceInit;
+    const { idempotent, key, timeout: callTimeout } = (init ?? {}) as ServiceInit;
     const mayRetry = checkOneOf(idempotent ?? isSafeMethod(request.method), 'idempotent', [true, false]);
     const isSingleAttempt = !mayRetry || !request.isReplayable;
-    const options: CallOptions = { signal: request.signal, key, idempotent: !isSingleAttempt, once: isSingleAttempt };
+    const options: CallOptions = {
+      signal: request.signal,
+      timeout: callTimeout,
+      key,
+      idempotent: !isSingleAttempt,
+      once: isSingleAttempt,
+    };
     const work: Work<Response> = ({ signal }) => this.#fetch(request.input, { ...request.init, signal });
     return await this.run(work, ...([options] as unknown as RunOptionsArgs<RequiredOptions>));
   };

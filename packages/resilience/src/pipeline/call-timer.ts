@@ -1,0 +1,87 @@
+import { ResilienceError } from '../base/outcome.ts';
+import type { TimerHandle } from '../runtime/runtime.ts';
+import type { Call } from './call.ts';
+import { type Context, whenCollected } from './context.ts';
+
+/** The settings of a timeout policy, or of a call's own `timeout`. */
+interface TimeLimit {
+  readonly name: string;
+  readonly afterMs: number;
+  readonly coversBody: boolean;
+}
+
+/**
+ * The timer of a single call. Timers are not shared, because a shared timer would run in the async context of the call
+ * that created it. A shared timer could also be lost: Cloudflare Workers cancels a timer when the HTTP request that
+ * created it ends, and a test may uninstall its fake timers.
+ */
+export class CallTimer {
+  readonly outerDeadline: number;
+  readonly #limit: TimeLimit;
+  readonly #pipelineName: string;
+  readonly #depth: number;
+  readonly #isCooperative: boolean;
+  readonly #timer: TimerHandle;
+  /**
+   * Null once the call has left the stage. The timer may keep running for a response body, and must not keep that body
+   * from being garbage-collected.
+   */
+  #call: Call | null;
+  #context: Context | null = null;
+  #error: Error | null = null;
+
+  constructor(call: Call, limit: TimeLimit, depth: number, cooperative: boolean) {
+    this.outerDeadline = call.deadline;
+    this.#limit = limit;
+    this.#pipelineName = call.reporter.pipeline;
+    this.#depth = depth;
+    this.#isCooperative = cooperative;
+    this.#call = call;
+    this.#timer = call.runtime.platform.schedule(limit.afterMs, () => this.#expire());
+    call.deadline = Math.min(call.deadline, call.runtime.now() + limit.afterMs);
+  }
+
+  /** By default the timer keeps running for the response body, which the caller reads after the call has returned. */
+  onCallLeave(call: Call): void {
+    const timer = this.#timer;
+    const body = this.#limit.coversBody ? call.unreadBody() : null;
+    this.#context = call.context;
+    this.#call = null;
+    if (call.throws && this.#error !== null && call.error === this.#error) recaptureStack(this.#error);
+    if (body === null) {
+      timer.cancel();
+      return;
+    }
+    timer.keepAlive?.(false);
+    whenCollected(body, () => timer.cancel());
+  }
+
+  #expire(): void {
+    const call = this.#call;
+    if (call === null) {
+      this.#context?.cancel(createTimeoutError(this.#limit, this.#pipelineName, undefined));
+      return;
+    }
+    // If the timeout expires between two attempts, the previous attempt's error becomes the cause.
+    const cause = call.isRunning ? undefined : call.error;
+    const error = createTimeoutError(this.#limit, this.#pipelineName, cause);
+    this.#error = error;
+    call.reporter.timedOut(this.#limit.afterMs);
+    call.cancel(this.#depth, error, this.#isCooperative);
+  }
+}
+
+/**
+ * Replaces the error's stack trace, which shows only the timer callback, with the async stack of the waiting callers.
+ * Engines other than V8 may lack `captureStackTrace`.
+ */
+function recaptureStack(error: Error): void {
+  const { captureStackTrace } = Error as { readonly captureStackTrace?: (error: Error) => void };
+  captureStackTrace?.(error);
+}
+
+function createTimeoutError(limit: TimeLimit, pipeline: string, cause: unknown): ResilienceError<'TIMEOUT'> {
+  const label = pipeline === limit.name ? `"${limit.name}"` : `"${limit.name}" of "${pipeline}"`;
+  const message = `${label} timed out after ${limit.afterMs} ms. The work may have been executed.`;
+  return new ResilienceError('TIMEOUT', message, undefined, cause === undefined ? undefined : { cause });
+}
