@@ -88,6 +88,22 @@ test.each<[string, unknown]>([
   ]);
 });
 
+const buffer = new ArrayBuffer(32);
+const view = (start: number, end: number) => new DataView(buffer, start, end - start);
+
+test.each<[string, unknown[], string[]]>([
+  ['views that overlap', [view(16, 24), view(0, 8), view(24, 32), view(8, 17)], ['[3]']],
+  ['a view and its buffer', [new BigInt64Array(buffer, 8, 1), buffer], ['[1]']],
+  ['views in JSON form', [new Uint8Array(buffer), new Float64Array(buffer)], ['[1]']],
+  ['adjacent and empty views', [view(8, 16), view(0, 8), view(16, 24), view(4, 4)], []],
+  ['pooled Buffers', [Buffer.from('a'), Buffer.from('b'), Buffer.from('c')], []],
+  ['two references to one view', new Array(2).fill(view(0, 8)), []],
+])('shared bytes are reported only if a snapshot separates them: %s', (_, state, expectedPaths) => {
+  const paths: string[] = [];
+  encode(state, { onChange: (change, path) => change === 'a second view of the same bytes' && paths.push(path) });
+  expect(paths).toEqual(expectedPaths);
+});
+
 test('an undefined field is preserved in the extended format, and reported in JSON', () => {
   const changes: string[][] = [];
   const options = { onChange: (...change: string[]) => changes.push(change) };

@@ -1,5 +1,6 @@
 /** Walks a value in small steps, to find what JSON would change and to copy the value into tokens (see tokens.ts). */
 import { types } from 'node:util';
+import { OverlapDetector } from './overlap-detector.ts';
 import { ERROR_CLASSES, type OpeningTag, type Token, VIEW_CLASSES } from './tokens.ts';
 
 /**
@@ -52,6 +53,7 @@ export class ValueWalk {
   readonly #onChange: ChangeListener | undefined;
   readonly #stack: OpenObject[] = [];
   readonly #ordinalShards = [new Map<unknown, number>()];
+  readonly #overlaps = new OverlapDetector();
   #objectCount = 0;
   #repeatCount = 0;
   #tokens: Token[] = [];
@@ -120,8 +122,7 @@ export class ValueWalk {
     const hasManySiblings = (this.#stack.at(-1)?.nextIndex ?? 0) > FAST_PATH_MIN_SIBLINGS;
     if (hasManySiblings && !this.#tracksObjects && this.#isSmallPlainJson(original, FAST_PATH_DEPTH)) return;
     const keepsUndefined = position === 'item' || (position === 'field' && this.#mode === 'graph');
-    const change = this.#onChange === undefined ? null : describeChange(original, keepsUndefined);
-    if (change !== null) this.#onChange?.(change, this.getPath);
+    if (this.#onChange !== undefined) this.#reportChanges(original, keepsUndefined, this.#onChange);
     if (this.#mode === 'json' && isJsonLeaf(original)) return;
     const value = convertLikeJson(original, key);
     if (position === 'field') {
@@ -133,6 +134,13 @@ export class ValueWalk {
     else if (typeof value === 'number' && !Number.isFinite(value)) this.#emitExtended(['number', String(value)]);
     else if (typeof value === 'object' && value !== null) this.#open(original, value);
     else this.#emit(value as Token);
+  }
+
+  #reportChanges(value: unknown, keepsUndefined: boolean, onChange: ChangeListener): void {
+    const change = describeChange(value, keepsUndefined);
+    if (change !== null) onChange(change, this.getPath);
+    if (typeof value === 'object' && value !== null && !isPlain(value) && this.#overlaps.record(value))
+      onChange('a second view of the same bytes', this.getPath);
   }
 
   /** The fast path of `json` mode. It allocates nothing, and returns false when in doubt. */
