@@ -11,7 +11,13 @@ import {
   toPositiveDurationMs,
   withDefaults,
 } from '../base/options.ts';
-import { type GiveUpReason, type Outcome, type OutcomePredicate, ResilienceError } from '../base/outcome.ts';
+import {
+  type GiveUpReason,
+  isResilienceError,
+  type Outcome,
+  type OutcomePredicate,
+  ResilienceError,
+} from '../base/outcome.ts';
 import { mayHaveBeenRedirected, observeRedirects } from '../base/redirects.ts';
 import { releaseResponse, retryAfterOf } from '../base/response.ts';
 import { claimsNoEffect, detectLibraryRetries, isFromSafeRequest, type LibraryRetries } from '../base/service-error.ts';
@@ -238,8 +244,7 @@ class RetryStage implements Stage {
         (isRedirected && mayBeHttpOutcome(outcomeClass, outcome)),
       idempotent: !cannotRunAgain && this.#isIdempotent(call, outcome, isRedirected),
       retriedWithin: this.#options.nested !== true && !outcome.ok && wasRetriedByInnerLayer(serial, outcome.error),
-      // Polling a healthy target is not a retry storm, so only an explicitly configured budget applies.
-      isBudgetExempt: outcomeClass === 'success' && this.#options.budget === undefined,
+      isBudgetExempt: this.#isBudgetExempt(call, outcomeClass),
       retryAfterMs,
       deadline: Math.min(call.deadline, retryState.deadline),
     };
@@ -265,6 +270,13 @@ class RetryStage implements Stage {
     else if (decision.reason === 'budget' && outcomeClass === 'success') call.fail(createBudgetError(outcome.value));
     else call.gaveUp = decision.reason;
     return PROPAGATE;
+  }
+
+  #isBudgetExempt({ hasStarted, error }: Call, outcomeClass: OutcomeClass): boolean {
+    // Polling a healthy target is not a retry storm, so only an explicitly configured budget applies.
+    if (outcomeClass === 'success') return this.#options.budget === undefined;
+    // The attempt sent nothing, so its retry adds no load. Other rejections are charged, because they signal overload.
+    return !hasStarted && isResilienceError(error) && error.code === 'RATE_LIMITED';
   }
 
   /** After a redirect, the HTTP method in the error is ignored, because a POST may have been redirected to a GET. */
