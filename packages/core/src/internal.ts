@@ -8,3 +8,5 @@ export {
   type SystemErrorClass,
 } from './base/system-errors.ts';
 export { DEFAULT_TIMING } from './consensus/timing.ts';
+export { PART_FILE } from './driver/own-snapshots.ts';
+export { INCOMING_FILE } from './driver/snapshot-install.ts';

@@ -5,6 +5,7 @@
 
 import { dirname, join, resolve } from 'node:path';
 import { assert, type Disk, type DiskOperation, type DiskResult, PolderError } from '@polder/core';
+import { INCOMING_FILE, PART_FILE } from '@polder/core/internal';
 import { classifyError, fatalSystemError, retryRead, toStoreFailure } from '../../base/system-errors.ts';
 import { DirectoryLock, LOCK_FILE } from './directory-lock.ts';
 import { type DirectoryLoss, DirectoryWatch } from './directory-watch.ts';
@@ -26,11 +27,9 @@ type IdentityUpdate = Pick<Identity, 'number' | 'recovered' | 'lostSegment' | 'u
 const MAX_OPEN_FILES = 64;
 const MAX_READ_BYTES = 256 * 1024 * 1024;
 /** Partial snapshots. Waiting for space would keep the disk full, so their writes fail, and the driver deletes them. */
-const OWN_SNAPSHOT_FILE = 'snapshot.part';
-const PARTIAL_SNAPSHOT_FILES = [OWN_SNAPSHOT_FILE, 'snapshot.arriving'];
-/** Temporary files that a crash may leave behind. */
-const LEFTOVER_PATTERN =
-  /^(snapshot\.(part|arriving)|(identity\.json|alarms\.json|access)\.new|store-\d+-\d+\.defrag(-lock)?)$/;
+const PARTIAL_SNAPSHOT_FILES = [PART_FILE, INCOMING_FILE];
+/** Other temporary files that a crash may leave behind. */
+const LEFTOVER_PATTERN = /^((identity\.json|alarms\.json|access)\.new|store-\d+-\d+\.defrag(-lock)?)$/;
 const FILE_NAME_PATTERN = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,199}$/;
 const RESERVED_FILES: ReadonlySet<string> = new Set([LOCK_FILE, IDENTITY_FILE, IDENTITY_TEMP_FILE]);
 const isReservedName = (name: string): boolean => RESERVED_FILES.has(name) || name.startsWith('lock-');
@@ -137,7 +136,8 @@ export class FileDisk implements Disk {
       const identity = await readOrCreateIdentity(directory, options, fileSystem);
       // Leftovers go first, because the log needs space to open.
       for (const name of await fileSystem.readdir(directory))
-        if (LEFTOVER_PATTERN.test(name)) await fileSystem.unlink(join(directory, name));
+        if (PARTIAL_SNAPSHOT_FILES.includes(name) || LEFTOVER_PATTERN.test(name))
+          await fileSystem.unlink(join(directory, name));
       const directoryFile = await fileSystem.open(directory, 'directory');
       return new FileDisk(directory, identity, fileSystem, lock, directoryFile);
     } catch (error) {
@@ -372,7 +372,7 @@ export class FileDisk implements Disk {
     const handle = await this.#open(name, 'append');
     const isPartialSnapshot = PARTIAL_SNAPSHOT_FILES.includes(name);
     if (isPartialSnapshot && bytes.length > 0)
-      await checkRoom(this.directory, bytes.length, name === OWN_SNAPSHOT_FILE && this.#waitOptions.hasStore === true);
+      await checkRoom(this.directory, bytes.length, name === PART_FILE && this.#waitOptions.hasStore === true);
     handle.isDirty = true;
     let offset = 0;
     while (offset < bytes.length) {
