@@ -6,6 +6,7 @@ import { basename, dirname, join } from 'node:path';
 import { FILE_MODE } from './file-system.ts';
 import { syncDirectory, syncDirectorySync } from './sync-directory.ts';
 
+const REPLACEMENT_SUFFIX = '.new';
 /** Matches what `withTemporaryFile` adds to a name. SQLite may put a journal beside that file. */
 const UNIQUE_SUFFIX = /\.[0-9a-f]{8}\.part(-journal)?$/;
 /** A temporary file that has not changed for this long was left by a process that died. */
@@ -13,7 +14,7 @@ const ABANDONED_AFTER_MS = 3_600_000;
 
 /** Replaces a small file atomically and durably. Only one caller at a time may write to `path`. */
 export async function replaceFile(path: string, bytes: Uint8Array): Promise<void> {
-  const tempPath = `${path}.part`;
+  const tempPath = path + REPLACEMENT_SUFFIX;
   try {
     await writeFile(tempPath, bytes, { mode: FILE_MODE, flush: true });
     await rename(tempPath, path);
@@ -26,7 +27,7 @@ export async function replaceFile(path: string, bytes: Uint8Array): Promise<void
 
 /** The blocking variant of `replaceFile`. */
 export function replaceFileSync(path: string, content: Uint8Array | string): void {
-  const tempPath = `${path}.new`;
+  const tempPath = path + REPLACEMENT_SUFFIX;
   try {
     writeFileSync(tempPath, content, { mode: FILE_MODE, flush: true });
     renameSync(tempPath, path);
