@@ -1,8 +1,9 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { explainSystemError, isShortage, type Shortage } from '@polder/core/internal';
 import type { Logger } from 'pino';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { asError } from '../../base/errors.ts';
 import { classifyError } from '../../base/system-errors.ts';
+import { sleep } from '../../base/waiting.ts';
 
 const RETRY_MS = 100;
 
@@ -43,9 +44,7 @@ export class ShortageRetrier {
           const reason = `a file operation is waiting (${asError(error).message}). ${remedy}`;
           if (this.shortage === null) this.#logger?.warn({ code }, `${reason}; this member keeps retrying.`);
           this.#shortageByOperation.set(operation, { type, reason });
-          await sleep(RETRY_MS, undefined, { signal: this.#signal }).catch(() => {
-            throw error;
-          });
+          if (!(await sleep(SYSTEM_CLOCK, RETRY_MS, this.#signal))) throw error;
         }
       }
     } finally {
