@@ -1,4 +1,4 @@
 /** What Polder's other packages need from this one. These names are not public, and may change in any release. */
 export { type RegistersSummary, readRegistersSummary } from './storage/backup/registers-section.ts';
-export { checkRoom } from './storage/disk/free-space.ts';
+export { RoomChecker } from './storage/disk/free-space.ts';
 export { withTemporaryFile } from './storage/disk/temporary-files.ts';

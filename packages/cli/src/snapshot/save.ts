@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { checkRoom, withTemporaryFile } from '@polder/server/internal';
+import { RoomChecker, withTemporaryFile } from '@polder/server/internal';
 import { createMemberClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, isLeader } from '../cluster/member-http.ts';
@@ -94,12 +94,13 @@ async function streamToFile(url: string, tempPath: string, signal: AbortSignal, 
     throw new CommandError(ExitCode.failure, message);
   }
   const hash = createHash('sha256');
+  const room = new RoomChecker(dirname(tempPath));
   const handle = await open(tempPath, 'wx', 0o600);
   try {
     for await (const bytes of response.body as AsyncIterable<Uint8Array>) {
       onBytes();
       hash.update(bytes);
-      await checkRoom(dirname(tempPath), bytes.length);
+      await room.check(bytes.length);
       await handle.writeFile(bytes);
     }
     await handle.sync();

@@ -17,7 +17,7 @@ import {
 import { checkArgument, FUNCTION, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { Backup, checksumOfBackup, readBackup } from '../../storage/backup/backup.ts';
-import { checkRoom } from '../../storage/disk/free-space.ts';
+import { RoomChecker } from '../../storage/disk/free-space.ts';
 import type { Owner } from '../../storage/disk/identity.ts';
 import { machineKind } from '../../storage/disk/state-kind.ts';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
@@ -73,6 +73,7 @@ const OPTIONS_VALIDATOR = fields<RestoreReplicatedOptions>(
 
 /** Writes a backup atomically: the file gets its name only once it is complete and synced. Closes the snapshot. */
 export async function writeBackup(snapshot: SnapshotEncoder, path: string): Promise<void> {
+  const room = new RoomChecker(dirname(path));
   const backup = new Backup(snapshot);
   try {
     await withTemporaryFile(path, async (tempPath) => {
@@ -81,7 +82,7 @@ export async function writeBackup(snapshot: SnapshotEncoder, path: string): Prom
         while (!snapshot.prepare()) await yieldToEventLoop();
         while (!backup.isComplete) {
           const bytes = await backup.read();
-          await checkRoom(dirname(path), bytes.length);
+          await room.check(bytes.length);
           await file.writeFile(bytes);
         }
         await file.sync();

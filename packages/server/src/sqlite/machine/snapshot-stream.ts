@@ -6,7 +6,7 @@
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PolderError } from '@polder/core';
-import { checkRoom } from '../../storage/disk/free-space.ts';
+import { RoomChecker } from '../../storage/disk/free-space.ts';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
 import { spoolName } from './spool.ts';
 import { decodeState, writeState } from './state-file.ts';
@@ -42,6 +42,7 @@ export async function restoreFromChunks(directory: string, chunks: AsyncIterable
     [CHUNK_TYPE.replica, REPLICA_FILE],
   ]);
   const files = new Map<number, FileHandle>();
+  const room = new RoomChecker(directory);
   let type = -1;
   try {
     for await (const chunk of chunks) {
@@ -52,7 +53,7 @@ export async function restoreFromChunks(directory: string, chunks: AsyncIterable
         fileNames.set(CHUNK_TYPE.spool, spoolName(decodeState(bytes).spool?.batchId ?? 0));
       } else if (name !== undefined) {
         if (!files.has(type)) files.set(type, await open(join(directory, name), 'wx', 0o600));
-        await checkRoom(directory, bytes.length);
+        await room.check(bytes.length);
         await files.get(type)?.writeFile(bytes);
       }
     }

@@ -10,7 +10,7 @@ import { classifyError, fatalSystemError, retryRead, toStoreFailure } from '../.
 import { DirectoryLock, LOCK_FILE } from './directory-lock.ts';
 import { type DirectoryLoss, DirectoryWatch } from './directory-watch.ts';
 import { type FileSystem, type OpenFile, realFileSystem, restrictPermissions } from './file-system.ts';
-import { checkRoom } from './free-space.ts';
+import { RoomChecker } from './free-space.ts';
 import {
   IDENTITY_FILE,
   IDENTITY_TEMP_FILE,
@@ -54,6 +54,8 @@ interface Handle {
    * failed writeback only through that descriptor.
    */
   isDirty: boolean;
+  /** Set only for partial snapshots. */
+  room?: RoomChecker;
 }
 
 /** An append into which later syncs can be coalesced. */
@@ -371,8 +373,10 @@ export class FileDisk implements Disk {
   async #append(name: string, bytes: Uint8Array): Promise<DiskResult> {
     const handle = await this.#open(name, 'append');
     const isPartialSnapshot = PARTIAL_SNAPSHOT_FILES.includes(name);
-    if (isPartialSnapshot && bytes.length > 0)
-      await checkRoom(this.directory, bytes.length, name === PART_FILE && this.#waitOptions.hasStore === true);
+    if (isPartialSnapshot && bytes.length > 0) {
+      handle.room ??= new RoomChecker(this.directory, name === PART_FILE && this.#waitOptions.hasStore === true);
+      await handle.room.check(bytes.length);
+    }
     handle.isDirty = true;
     let offset = 0;
     while (offset < bytes.length) {
