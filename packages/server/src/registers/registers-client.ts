@@ -15,7 +15,6 @@ import {
   type Tag,
 } from '@polder/core/registers';
 import { majoritySize } from '@polder/core/registers/internal';
-import { parseDuration } from '@polder/resilience/duration';
 import {
   ANYTHING,
   COUNT,
@@ -26,6 +25,7 @@ import {
   WELL_FORMED_STRING,
 } from '../base/arguments.ts';
 import { deepClone, isUint8Array } from '../base/deep-clone.ts';
+import { toMs } from '../base/duration.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { invalidRequest, RegisterError } from './error.ts';
 import type { RegistersService } from './registers-service.ts';
@@ -385,7 +385,7 @@ function parseWriteOptions({
   ttl,
   copies,
 }: RequestOptions & WeakerWriteOptions): Pick<WeakerWriteOptions, 'copies'> & { ttlMs?: number } {
-  const ttlMs = typeof ttl === 'string' ? Math.ceil(parseDuration(ttl)) : ttl;
+  const ttlMs = typeof ttl === 'string' ? Math.ceil(toMs(ttl)) : ttl;
   if (Number.isNaN(ttlMs))
     throw invalidRequest(`ttl is ${argumentChecks.describeArgument(ttl)}. Use milliseconds or a string such as "30s"`);
   return { ...(ttlMs !== undefined && { ttlMs }), ...(copies !== undefined && { copies }) };
