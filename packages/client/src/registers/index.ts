@@ -2,7 +2,12 @@
 import type { RegisterOperations, Session } from './operations.ts';
 import type { Registers } from './types.ts';
 
-export function createRegisters(load: () => Promise<RegisterOperations>): Registers {
+type Loader = () => Promise<RegisterOperations>;
+
+/** Calls `createOperations` at most once: at the first request, or at the first call of `load`. */
+export function createRegisters(createOperations: Loader): { readonly registers: Registers; readonly load: Loader } {
+  let operations: Promise<RegisterOperations> | undefined;
+  const load: Loader = () => (operations ??= createOperations());
   const bind = (session: Session): Omit<Registers, 'session'> => ({
     read: async (...input) => (await load()).read(session, ...input),
     async write(key, value, options) {
@@ -20,11 +25,12 @@ export function createRegisters(load: () => Promise<RegisterOperations>): Regist
       yield* (await load()).follow(session, ...input);
     },
   });
-  return {
+  const registers: Registers = {
     ...bind(null),
     session(token) {
       const session = { token: token ?? '' };
       return Object.assign(session, bind(session));
     },
   };
+  return { registers, load };
 }

@@ -1,6 +1,5 @@
 import { withRecipes } from '../../recipes/index.ts';
 import { createRegisters } from '../../registers/index.ts';
-import type { RegisterOperations } from '../../registers/operations.ts';
 import { TransportStore } from '../../store/basic-store.ts';
 import type { BasicStore, RemoteStore, RequestOptions } from '../../store/types.ts';
 import { type Clock, systemClock } from '../../support/clock.ts';
@@ -45,13 +44,14 @@ export async function connectBasicStore(
   });
   const streamConnections = new Failover(failoverOptions);
   const transport = new GrpcTransport({ clock, requestConnections, streamConnections, batcherClass });
-  let operations: Promise<RegisterOperations> | undefined;
   const environment = { ...failoverOptions, closeSignal: transport.closeSignal };
-  const loadRegisters = (): Promise<RegisterOperations> =>
-    (operations ??= Promise.all([import('../../registers/operations.ts'), import('../../registers/members.ts')]).then(
-      ([{ RegisterOperations }, { RegisterMembers }]) =>
-        new RegisterOperations(new RegisterMembers(environment), environment, prefix ?? ''),
-    ));
+  const { registers, load: loadRegisters } = createRegisters(async () => {
+    const [{ RegisterOperations }, { RegisterMembers }] = await Promise.all([
+      import('../../registers/operations.ts'),
+      import('../../registers/members.ts'),
+    ]);
+    return new RegisterOperations(new RegisterMembers(environment), environment, prefix ?? '');
+  });
   try {
     const connectStore = (limits: RequestOptions) => waitForFirstConnection(requestConnections, limits);
     await (requireLeader ? connectStore(options) : (await loadRegisters()).connect(options, connectStore));
@@ -61,7 +61,7 @@ export async function connectBasicStore(
   }
   const cluster: Pick<RemoteStore, 'members' | 'status' | 'registers'> = {
     members: (requestOptions) => listMembers(transport.sender, requestOptions),
-    registers: createRegisters(loadRegisters),
+    registers,
     status: () => fetchMemberStatuses(requestConnections),
   };
   return Object.assign(new TransportStore(transport, prefix), cluster);

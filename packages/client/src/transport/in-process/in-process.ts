@@ -3,7 +3,6 @@
 import { requestLease } from '../../lease.ts';
 import { withRecipes } from '../../recipes/index.ts';
 import { createRegisters } from '../../registers/index.ts';
-import type { RegisterOperations } from '../../registers/operations.ts';
 import type { Registers } from '../../registers/types.ts';
 import {
   isRead,
@@ -56,13 +55,10 @@ export function inProcess(
   checkOptions('inProcess', options, ['prefix']);
   const transport = new MemberTransport(member, systemClock);
   const environment = { clock: systemClock, closeSignal: transport.closeSignal };
-  let operations: Promise<RegisterOperations> | undefined;
-  const registers = createRegisters(
-    () =>
-      (operations ??= import('./registers.ts').then(({ createOperations }) =>
-        createOperations(member, environment, options.prefix ?? ''),
-      )),
-  );
+  const { registers } = createRegisters(async () => {
+    const { createOperations } = await import('./registers.ts');
+    return createOperations(member, environment, options.prefix ?? '');
+  });
   return { ...withRecipes(new TransportStore(transport, options.prefix)), registers };
 }
 
