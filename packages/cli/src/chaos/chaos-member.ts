@@ -106,7 +106,7 @@ export class ChaosMember implements ClusterMember {
   async trustLogIfAdvised(): Promise<void> {
     if (!this.#isServing || this.isPaused) return;
     const status = await fetchStatus(this.url);
-    if (status?.whyWaiting?.includes('--trust-log') !== true || !this.isUp) return;
+    if (status?.isWaitingWithSuspectLog !== true || !this.isUp) return;
     this.#shouldRun = false;
     await this.#process.kill();
     this.start(true);

@@ -31,11 +31,12 @@ it.each(['raft', 'paxos'] as const)(
   },
 );
 
-it('a member with a torn log and no leader says in /health what it waits for', async () => {
+it('a member with a torn log and no leader says in /health and its status what it waits for', async () => {
   const members = await loopbackMembers(3);
   const options = { name: 'm1', members, dataDirectory: temporaryDirectory() };
   await (await startMember(options)).close();
   appendFileSync(join(options.dataDirectory, 'log-1.wal'), 'torn');
   const { clientUrl } = await track(startMember(options));
   expect(await (await fetch(`${clientUrl}/health`)).text()).toContain('--trust-log');
+  expect(await (await fetch(`${clientUrl}/polder/status`)).json()).toMatchObject({ isWaitingWithSuspectLog: true });
 });
