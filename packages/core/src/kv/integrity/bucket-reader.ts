@@ -5,26 +5,20 @@
 import { compareBytes, equalBytes } from '../../base/bytes.ts';
 import { isWithin, type KeyRange } from '../bounds.ts';
 import type { ScanVisitor } from '../ordered-store.ts';
-import type { Bucket, FingerprintedEntry, RangeDigests } from './range-digests.ts';
-
-export interface VerifiedEntry extends FingerprintedEntry {
-  readonly value: Uint8Array;
-}
+import type { BucketCache, VerifiedEntry } from './bucket-cache.ts';
+import type { Bucket, RangeDigests } from './range-digests.ts';
 
 export class BucketReader {
   readonly #digests: RangeDigests;
-  readonly #readBucket: (bucket: Bucket) => readonly VerifiedEntry[];
-  /** The bucket that was read last. The next read often continues in it. */
-  #cachedBucket: { readonly bucket: Bucket; readonly entries: readonly VerifiedEntry[] } | null = null;
+  readonly #cache: BucketCache;
 
-  /** `read` returns a bucket's entries, or throws `CorruptStore`. */
-  constructor(digests: RangeDigests, read: (bucket: Bucket) => readonly VerifiedEntry[]) {
+  constructor(digests: RangeDigests, cache: BucketCache) {
     this.#digests = digests;
-    this.#readBucket = read;
+    this.#cache = cache;
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
-    return this.#loadEntries(this.#digests.bucketAt(key)).find((entry) => equalBytes(entry.key, key))?.value;
+    return this.#cache.load(this.#digests.bucketAt(key)).find((entry) => equalBytes(entry.key, key))?.value;
   }
 
   scan(range: KeyRange, visit: ScanVisitor<Uint8Array>): void {
@@ -69,14 +63,8 @@ export class BucketReader {
   }
 
   #entriesIn(bucket: Bucket, range: KeyRange): readonly VerifiedEntry[] {
-    const entries = this.#loadEntries(bucket);
+    const entries = this.#cache.load(bucket);
     return isSubrange(bucket, range) ? entries : entries.filter(({ key }) => isWithin(range, key));
-  }
-
-  #loadEntries(bucket: Bucket): readonly VerifiedEntry[] {
-    if (bucket.keys === 0) return [];
-    if (this.#cachedBucket?.bucket !== bucket) this.#cachedBucket = { bucket, entries: this.#readBucket(bucket) };
-    return this.#cachedBucket.entries;
   }
 }
 

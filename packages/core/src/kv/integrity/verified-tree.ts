@@ -14,7 +14,8 @@ import type { PolderError } from '../../base/error.ts';
 import { isSingleKey } from '../bounds.ts';
 import type { Tree } from '../engine.ts';
 import type { ScanVisitor } from '../ordered-store.ts';
-import { BucketReader, type VerifiedEntry } from './bucket-reader.ts';
+import { BucketCache, type VerifiedEntry } from './bucket-cache.ts';
+import { BucketReader } from './bucket-reader.ts';
 import { corruptStoreError, isCorruptStore } from './damage.ts';
 import { computeFingerprint, type EntryFormat, storedChecksum } from './entry-format.ts';
 import type { EntryIndex } from './entry-index.ts';
@@ -22,6 +23,9 @@ import type { KeyHash } from './key-hash.ts';
 import type { Bucket, FingerprintedEntry, RangeDigests } from './range-digests.ts';
 import { ENTRY_OVERHEAD_BYTES } from './read-batch.ts';
 import { Tally, updateDigest } from './tally.ts';
+
+/** Maximum size of the verified buckets that a live tree caches. */
+const BUCKET_CACHE_BYTES = 4 * 1024 * 1024;
 
 export interface TreeContext {
   readonly store: string;
@@ -245,7 +249,11 @@ export class VerifiedTree implements Tree {
     if (this.#cachedBucketReader !== null || !this.#verifiesGaps || (this.#isSnapshot && this.#scanTally !== null))
       return this.#cachedBucketReader;
     const ranges = this.#context.ranges();
-    if (ranges !== null) this.#cachedBucketReader = new BucketReader(ranges, (bucket) => this.readBucket(bucket));
+    if (ranges === null) return null;
+    // A snapshot does not share the live tree's cache, because hashes must see what is on disk. It gets no budget of its
+    // own either, because many snapshots can be open at once.
+    const cache = new BucketCache(this.#isSnapshot ? 0 : BUCKET_CACHE_BYTES, (bucket) => this.readBucket(bucket));
+    this.#cachedBucketReader = new BucketReader(ranges, cache);
     return this.#cachedBucketReader;
   }
 
