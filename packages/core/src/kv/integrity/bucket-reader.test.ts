@@ -103,3 +103,19 @@ it('cached reads match a store in memory across writes, views, forks and failed 
     { numRuns: 8 },
   );
 });
+
+it('counts and skips are right wherever a range begins and ends, and a count reads at most two buckets', () => {
+  const { store, engine } = createStore();
+  fc.assert(
+    fc.property(fc.nat(KEY_COUNT), fc.option(fc.nat(KEY_COUNT)), fc.nat(20), (start, end, skipped) => {
+      const tree = store.checksummedEngine.tree('current');
+      const to = end === null ? null : makeKey(end);
+      const count = Math.max(0, (end ?? KEY_COUNT) - start);
+      const { lookupCount } = engine;
+      expect(tree.count(makeKey(start), to)).toBe(count);
+      expect(engine.lookupCount - lookupCount).toBeLessThanOrEqual(2);
+      expect(tree.skip(makeKey(start), to, skipped)).toEqual(skipped < count ? makeKey(start + skipped) : null);
+    }),
+    { numRuns: 300 },
+  );
+});

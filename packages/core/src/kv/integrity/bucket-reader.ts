@@ -2,7 +2,7 @@
  * Serves verified reads from one version of a tree. It always reads a whole bucket (a run of adjacent keys, see
  * range-digests.ts) and checks it against the bucket's digest.
  */
-import { compareBytes, equalBytes } from '../../base/bytes.ts';
+import { equalBytes } from '../../base/bytes.ts';
 import { isWithin, type KeyRange } from '../bounds.ts';
 import type { ScanVisitor } from '../ordered-store.ts';
 import type { BucketCache, VerifiedEntry } from './bucket-cache.ts';
@@ -22,14 +22,14 @@ export class BucketReader {
   }
 
   scan(range: KeyRange, visit: ScanVisitor<Uint8Array>): void {
-    this.#digests.ascend(range.from, range.to, (bucket) =>
-      this.#entriesIn(bucket, range).every(({ key, value }) => visit(key, value)),
+    this.#digests.ascend(range.from, range.to, (bucket, isCovered) =>
+      this.#entriesIn(bucket, range, isCovered).every(({ key, value }) => visit(key, value)),
     );
   }
 
   scanBackward(range: KeyRange, visit: ScanVisitor<Uint8Array>): void {
-    this.#digests.descend(range.from, range.to, (bucket) =>
-      this.#entriesIn(bucket, range)
+    this.#digests.descend(range.from, range.to, (bucket, isCovered) =>
+      this.#entriesIn(bucket, range, isCovered)
         .toReversed()
         .every(({ key, value }) => visit(key, value)),
     );
@@ -38,8 +38,8 @@ export class BucketReader {
   /** Counts the keys in the range. Only the buckets at its two ends are read. */
   count(range: KeyRange): number {
     let count = 0;
-    this.#digests.ascend(range.from, range.to, (bucket) => {
-      count += this.#countIn(bucket, range);
+    this.#digests.ascend(range.from, range.to, (bucket, isCovered) => {
+      count += this.#countIn(bucket, range, isCovered);
       return true;
     });
     return count;
@@ -49,25 +49,21 @@ export class BucketReader {
   skip(range: KeyRange, keyCount: number): Uint8Array | null {
     let remaining = keyCount;
     let next: Uint8Array | null = null;
-    this.#digests.ascend(range.from, range.to, (bucket) => {
-      const count = this.#countIn(bucket, range);
-      if (remaining < count) next = this.#entriesIn(bucket, range)[remaining]?.key ?? null;
+    this.#digests.ascend(range.from, range.to, (bucket, isCovered) => {
+      const count = this.#countIn(bucket, range, isCovered);
+      if (remaining < count) next = this.#entriesIn(bucket, range, isCovered)[remaining]?.key ?? null;
       remaining -= count;
       return remaining >= 0;
     });
     return next;
   }
 
-  #countIn(bucket: Bucket, range: KeyRange): number {
-    return isSubrange(bucket, range) ? bucket.keys : this.#entriesIn(bucket, range).length;
+  #countIn(bucket: Bucket, range: KeyRange, isCovered: boolean): number {
+    return isCovered ? bucket.keys : this.#entriesIn(bucket, range, isCovered).length;
   }
 
-  #entriesIn(bucket: Bucket, range: KeyRange): readonly VerifiedEntry[] {
+  #entriesIn(bucket: Bucket, range: KeyRange, isCovered: boolean): readonly VerifiedEntry[] {
     const entries = this.#cache.load(bucket);
-    return isSubrange(bucket, range) ? entries : entries.filter(({ key }) => isWithin(range, key));
+    return isCovered ? entries : entries.filter(({ key }) => isWithin(range, key));
   }
-}
-
-function isSubrange(inner: KeyRange, { from, to }: KeyRange): boolean {
-  return compareBytes(from, inner.from) <= 0 && (to === null || (inner.to !== null && compareBytes(inner.to, to) <= 0));
 }

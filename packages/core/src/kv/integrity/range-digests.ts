@@ -4,7 +4,7 @@
  * an entry.
  */
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
-import { isWithin, type KeyRange, successor } from '../bounds.ts';
+import { isEmpty, isWithin, type KeyRange, successor } from '../bounds.ts';
 import { MemoryStore } from '../memory-store.ts';
 import { type EntryChange, updateDigest } from './tally.ts';
 
@@ -35,6 +35,9 @@ export interface FingerprintedEntry {
  */
 export type BucketSource = (bucket: Bucket) => readonly FingerprintedEntry[] | null;
 
+/** `isCovered` tells whether the visited range contains the whole bucket. */
+type BucketVisitor = (bucket: Bucket, isCovered: boolean) => boolean;
+
 const INITIAL_BUCKET: Bucket = { from: EMPTY_BYTES, to: null, keys: 0, digest: 0 };
 
 export class RangeDigests {
@@ -57,12 +60,29 @@ export class RangeDigests {
   }
 
   /** Visits the buckets that overlap [from, to), until `visit` returns false. */
-  ascend(from: Uint8Array, to: Uint8Array | null, visit: (bucket: Bucket) => boolean): void {
-    this.#buckets.scan(this.bucketAt(from).from, to, (_, bucket) => visit(bucket));
+  ascend(from: Uint8Array, to: Uint8Array | null, visit: BucketVisitor): void {
+    this.#visitOverlapping('scan', from, to, visit);
   }
 
-  descend(from: Uint8Array, to: Uint8Array | null, visit: (bucket: Bucket) => boolean): void {
-    this.#buckets.scanBackward(this.bucketAt(from).from, to, (_, bucket) => visit(bucket));
+  descend(from: Uint8Array, to: Uint8Array | null, visit: BucketVisitor): void {
+    this.#visitOverlapping('scanBackward', from, to, visit);
+  }
+
+  #visitOverlapping(
+    scan: 'scan' | 'scanBackward',
+    from: Uint8Array,
+    to: Uint8Array | null,
+    visit: BucketVisitor,
+  ): void {
+    const range = { from, to };
+    if (isEmpty(range)) return;
+    const first = this.bucketAt(from);
+    if (isSubrange(range, first)) return void visit(first, isSubrange(first, range));
+    const last = this.#bucketBefore(to);
+    // Only the two outer buckets can extend beyond the range, so the others need no comparison of keys.
+    this.#buckets[scan](first.from, to, (_, bucket) =>
+      visit(bucket, (bucket !== first && bucket !== last) || isSubrange(bucket, range)),
+    );
   }
 
   /** Adds entries by mutating this instance. Their keys must be sorted, and greater than all existing keys. */
@@ -173,4 +193,8 @@ function merge(entries: readonly FingerprintedEntry[], changes: readonly EntryCh
     if (after !== null) merged.push({ key, fingerprint: after, valueBytes: 0 });
   }
   return merged.concat(entries.slice(index));
+}
+
+function isSubrange(inner: KeyRange, { from, to }: KeyRange): boolean {
+  return compareBytes(from, inner.from) <= 0 && (to === null || (inner.to !== null && compareBytes(inner.to, to) <= 0));
 }
