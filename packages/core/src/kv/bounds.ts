@@ -17,7 +17,8 @@ export function isEmpty({ from, to }: KeyRange): boolean {
 /** Whether `from` is the only key that the range can contain. */
 export function isSingleKey({ from, to }: KeyRange): boolean {
   if (to === null || from.length === 0 || to.length !== from.length + 1 || to[from.length] !== 0) return false;
-  return from.every((byte, i) => byte === to[i]);
+  for (let i = from.length - 1; i >= 0; i--) if (from[i] !== to[i]) return false;
+  return true;
 }
 
 /** Returns the exclusive end of an etcd range, or null if it is unbounded (etcd: KV API, "Key ranges"). */

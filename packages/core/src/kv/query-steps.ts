@@ -6,6 +6,7 @@ import { checkPermission } from './auth/rights.ts';
 import { successor, upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
 import { holdsForMissingKey, holdsForVersion } from './execute-compare.ts';
+import { hasFilter, toKeyValue } from './execute-range.ts';
 import type { CountCache } from './key-count.ts';
 import type { Lease } from './lease/lease.ts';
 import type { LeaseTable } from './lease/lease-table.ts';
@@ -140,6 +141,10 @@ class ReadOnlyTxnRunner {
   }
 
   *#evaluateCompare(compare: Compare): Steps<boolean> {
+    if ((compare.rangeEnd?.length ?? 0) === 0) {
+      const version = this.#state.store.current.get(compare.key);
+      return version === undefined ? holdsForMissingKey(compare) : holdsForVersion(compare, version);
+    }
     const range = { from: compare.key, to: upperBound(compare.key, compare.rangeEnd) };
     const walk = new VersionWalk(range, this.#state.store.revision, DEFAULT_STEP_SIZE);
     let isEmpty = true;
@@ -157,20 +162,42 @@ class ReadOnlyTxnRunner {
     const problem = checkRevision(this.#state.store, request);
     if (problem !== null) return problem;
     this.rangeCount++;
+    const response = tryPointRead(this.#state.store, request);
+    if (response !== null) return this.#tryChargeResult(response.kvs) ? response : 'requestTooLarge';
     const reader = new RangeReader(request, this.#state.store, this.#state.countCache);
     const kvs: KeyValue[] = [];
     while (!reader.isDone) {
-      for (const pair of reader.next(this.#state.store)) {
-        kvs.push(pair);
-        this.#resultBytes += PAIR_OVERHEAD_BYTES + pair.key.length + pair.value.length;
-      }
-      if (this.#resultBytes > MAX_RESULT_BYTES) return 'requestTooLarge';
+      const pairs = reader.next(this.#state.store);
+      if (!this.#tryChargeResult(pairs)) return 'requestTooLarge';
+      for (const pair of pairs) kvs.push(pair);
       if (!reader.isDone) yield;
     }
     if (reader.errorCode !== null) return reader.errorCode;
     const { more, count } = reader;
     return { type: 'range', header: { revision: this.#state.store.revision }, kvs, more, count };
   }
+
+  /** Adds the pairs to the size of the results, and returns whether that is still within the limit. */
+  #tryChargeResult(pairs: readonly KeyValue[]): boolean {
+    for (const { key, value } of pairs) this.#resultBytes += PAIR_OVERHEAD_BYTES + key.length + value.length;
+    return this.#resultBytes <= MAX_RESULT_BYTES;
+  }
+}
+
+/** Answers an unfiltered read of one key at the latest revision. Returns null for any other request. */
+export function tryPointRead(store: VersionsView, request: RangeRequest): RangeResponse | null {
+  const { key, rangeEnd, revision = 0, countOnly = false, keysOnly = false } = request;
+  const isLatestRevision = revision <= 0 || revision === store.revision;
+  if ((rangeEnd?.length ?? 0) > 0 || !isLatestRevision || hasFilter(request)) return null;
+  const version = store.current.get(key);
+  const kvs = version === undefined || countOnly ? [] : [toKeyValue(version, keysOnly)];
+  return {
+    type: 'range',
+    header: { revision: store.revision },
+    kvs,
+    more: false,
+    count: version === undefined ? 0 : 1,
+  };
 }
 
 /** Returns the error for a revision that cannot be read, or null. */

@@ -7,9 +7,8 @@ import type { Caller } from './auth/auth.ts';
 import { AUTHENTICATED_PROBE, checkPermission } from './auth/rights.ts';
 import type { KvErrorCode } from './errors.ts';
 import { execute, type KvState } from './execute.ts';
-import { hasFilter, toKeyValue } from './execute-range.ts';
 import type { CountCache } from './key-count.ts';
-import { checkRevision, type QueryState, runQueryInSteps } from './query-steps.ts';
+import { checkRevision, type QueryState, runQueryInSteps, tryPointRead } from './query-steps.ts';
 import { RangeReader } from './range-reader.ts';
 import type { InternalRequest, KeyValue, KvRequest, KvResult, RangeRequest, RangeResponse } from './request.ts';
 import type { VersionsView } from './versioned-store.ts';
@@ -174,14 +173,8 @@ function readRange({ store }: KvState, request: RangeRequest, countCache: CountC
   const errorCode = checkRevision(store, request);
   if (errorCode !== null) return { type: 'error', code: errorCode };
   store.operations.range++;
-  const { key, rangeEnd, revision = 0 } = request;
-  const isLatestRevision = revision <= 0 || revision === store.revision;
-  if ((rangeEnd?.length ?? 0) === 0 && isLatestRevision && !hasFilter(request)) {
-    const version = store.get(key);
-    const kvs =
-      version === undefined || request.countOnly === true ? [] : [toKeyValue(version, request.keysOnly === true)];
-    return rangeResult(store.revision, kvs, { more: false, count: version === undefined ? 0 : 1 });
-  }
+  const response = tryPointRead(store, request);
+  if (response !== null) return { type: 'ok', response };
   const reader = new RangeReader(request, store, countCache);
   const pairs: KeyValue[] = [];
   for (let step = 0; step < MAX_SYNC_STEPS && !reader.isDone; step++) pairs.push(...reader.next(store));

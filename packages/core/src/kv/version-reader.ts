@@ -1,6 +1,7 @@
 /** Reads a store, or a view of a store, as of a given revision. */
 import { assert } from '../base/assert.ts';
 import { compareBytes } from '../base/bytes.ts';
+import { isSingleKey } from './bounds.ts';
 import { generationPrefix, pastKeyPrefix, revisionToGeneration } from './past-key.ts';
 import { isCompacted, type Version } from './version.ts';
 import type { VersionsView } from './versioned-store.ts';
@@ -22,6 +23,7 @@ export class VersionReader {
   range(view: VersionsView, from: Uint8Array, to: Uint8Array | null, revision: number, limit: number): RangeResult {
     assert(revision <= view.revision, 'a future revision cannot be read');
     assert(revision >= view.compacted, 'a compacted revision cannot be read');
+    if (revision === view.revision && isSingleKey({ from, to })) return this.#readKey(view, from, limit);
     if (to !== null && compareBytes(from, to) >= 0) return { versions: [], count: 0 };
     if (revision < view.revision) return this.#pastRange(view, from, to, revision, limit);
     const versions: Version[] = [];
@@ -36,6 +38,18 @@ export class VersionReader {
   count(view: VersionsView, from: Uint8Array, to: Uint8Array | null, revision: number): number {
     if (to !== null && compareBytes(from, to) >= 0) return 0;
     return revision < view.revision ? this.#pastRange(view, from, to, revision, 1).count : this.#count(view, from, to);
+  }
+
+  /**
+   * Looks up one key, at exactly the cost of a scan: members of all releases must reject the same requests. A scan with
+   * a limit also counts its range, and so pays for the key twice.
+   */
+  #readKey(view: VersionsView, key: Uint8Array, limit: number): RangeResult {
+    const version = view.current.get(key);
+    if (version === undefined) return { versions: [], count: 0 };
+    this.#addScanCost(version);
+    if (limit !== 0) this.scannedBytes += VERSION_COST_BYTES;
+    return { versions: [version], count: 1 };
   }
 
   #count(view: VersionsView, from: Uint8Array, to: Uint8Array | null): number {
