@@ -30,9 +30,8 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
   get(key: Uint8Array): Value | undefined {
     const chunk = this.#chunks[this.#findChunk(key)];
     if (chunk === undefined) return undefined;
-    const position = lowerBound(chunk.keys, key);
-    const foundKey = chunk.keys[position];
-    return foundKey !== undefined && compareBytes(foundKey, key) === 0 ? chunk.values[position] : undefined;
+    const position = search(chunk.keys, identity, key);
+    return position < 0 ? undefined : chunk.values[position];
   }
 
   put(key: Uint8Array, value: Value): void {
@@ -53,13 +52,14 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     const index = this.#isInChunk(this.#lastChangedChunk, key) ? this.#lastChangedChunk : this.#findChunk(key);
     this.#lastChangedChunk = index;
     const chunk = this.#getWritableChunk(index);
-    const last = chunk.keys.length - 1;
-    const position = compareBytes(chunk.keys[last] as Uint8Array, key) < 0 ? last + 1 : lowerBound(chunk.keys, key);
-    const foundKey = chunk.keys[position];
-    if (foundKey !== undefined && compareBytes(foundKey, key) === 0) {
-      chunk.values[position] = change(chunk.values[position]);
+    const { keys } = chunk;
+    const isAppended = compareBytes(keys[keys.length - 1] as Uint8Array, key) < 0;
+    const found = isAppended ? ~keys.length : search(keys, identity, key);
+    if (found >= 0) {
+      chunk.values[found] = change(chunk.values[found]);
       return;
     }
+    const position = ~found;
     const value = change(undefined);
     chunk.keys.splice(position, 0, key);
     chunk.values.splice(position, 0, value);
@@ -71,9 +71,8 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     const index = this.#findChunk(key);
     const chunk = this.#chunks[index];
     if (chunk === undefined) return false;
-    const position = lowerBound(chunk.keys, key);
-    const foundKey = chunk.keys[position];
-    if (foundKey === undefined || compareBytes(foundKey, key) !== 0) return false;
+    const position = search(chunk.keys, identity, key);
+    if (position < 0) return false;
     const writableChunk = this.#getWritableChunk(index);
     writableChunk.keys.splice(position, 1);
     writableChunk.values.splice(position, 1);
@@ -183,15 +182,8 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
 
   /** Returns the index of the chunk for `key`: the last chunk whose first key is at most `key`. */
   #findChunk(key: Uint8Array): number {
-    let low = 0;
-    let high = this.#chunks.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const first = this.#chunks[middle]?.keys[0] as Uint8Array;
-      if (compareBytes(first, key) <= 0) low = middle + 1;
-      else high = middle;
-    }
-    return low === 0 ? 0 : low - 1;
+    const position = search(this.#chunks, firstKeyOf, key);
+    return position >= 0 ? position : Math.max(0, ~position - 1);
   }
 
   #isInChunk(index: number, key: Uint8Array): boolean {
@@ -300,12 +292,39 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
 
 /** Returns the first position whose key is not below `key`. */
 function lowerBound(keys: readonly Uint8Array[], key: Uint8Array): number {
+  const position = search(keys, identity, key);
+  return position >= 0 ? position : ~position;
+}
+
+const identity = (key: Uint8Array): Uint8Array => key;
+const firstKeyOf = (chunk: Chunk<unknown>): Uint8Array => chunk.keys[0] as Uint8Array;
+
+/**
+ * Returns the position of `key`, or the bitwise complement of its insertion point if it is absent.
+ *
+ * A prefix that `key` shares with both bounds of the binary search is common to all keys between them, so comparisons
+ * skip it (Manber and Myers, "Suffix arrays", 1993).
+ */
+function search<Item>(items: readonly Item[], keyOf: (item: Item) => Uint8Array, key: Uint8Array): number {
   let low = 0;
-  let high = keys.length;
+  let high = items.length;
+  let lowPrefix = 0;
+  let highPrefix = 0;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (compareBytes(keys[middle] as Uint8Array, key) < 0) low = middle + 1;
-    else high = middle;
+    const other = keyOf(items[middle] as Item);
+    const length = Math.min(other.length, key.length);
+    let prefix = Math.min(lowPrefix, highPrefix);
+    while (prefix < length && other[prefix] === key[prefix]) prefix++;
+    const order = prefix < length ? (other[prefix] as number) - (key[prefix] as number) : other.length - key.length;
+    if (order === 0) return middle;
+    if (order < 0) {
+      low = middle + 1;
+      lowPrefix = prefix;
+    } else {
+      high = middle;
+      highPrefix = prefix;
+    }
   }
-  return low;
+  return ~low;
 }
