@@ -4,6 +4,7 @@ import { upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
 import { KeyIntervals } from './key-intervals.ts';
 import { type LeaseId, NO_LEASE } from './lease/lease.ts';
+import { MemoryStore } from './memory-store.ts';
 import type { DeleteRangeRequest, KvRequest, PutRequest, RequestOp, TxnRequest } from './request.ts';
 
 export const MAX_TXN_OPS = 128;
@@ -109,7 +110,38 @@ interface WriteSet {
 }
 
 function checkDuplicates(txn: TxnRequest): KvErrorCode | null {
-  return collectWriteSet(txn.success) === null || collectWriteSet(txn.failure) === null ? 'duplicateKey' : null;
+  return hasConflict(txn.success) || hasConflict(txn.failure) ? 'duplicateKey' : null;
+}
+
+function hasConflict(ops: readonly RequestOp[]): boolean {
+  return hasOverlappingWrites(ops) && collectWriteSet(ops) === null;
+}
+
+/**
+ * Whether a put shares its key with any other write, in whichever nested branch. Every conflict needs such an overlap.
+ * Few transactions have one, and ruling it out needs no write set for each branch.
+ */
+function hasOverlappingWrites(ops: readonly RequestOp[]): boolean {
+  const putKeys = new MemoryStore<true>();
+  const deletes: DeleteRangeRequest[] = [];
+  let putCount = 0;
+  const collect = (op: RequestOp): void => {
+    if (op.type === 'put') {
+      putKeys.put(op.key, true);
+      putCount++;
+    } else if (op.type === 'deleteRange') {
+      deletes.push(op);
+    } else if (op.type === 'txn') {
+      op.success.forEach(collect);
+      op.failure.forEach(collect);
+    }
+  };
+  ops.forEach(collect);
+  const deletesPutKey = (op: DeleteRangeRequest): boolean =>
+    (op.rangeEnd?.length ?? 0) === 0
+      ? putKeys.get(op.key) !== undefined
+      : putKeys.count(op.key, rangeEndForDuplicateCheck(op)) > 0;
+  return putKeys.size < putCount || deletes.some(deletesPutKey);
 }
 
 /**
