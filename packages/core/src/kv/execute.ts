@@ -74,7 +74,8 @@ export function execute(state: KvState, request: KvRequest, position: Pick<Entry
   if (!isRequestOp(request)) return executeLease(state, request, position);
   const budget = new ScanBudget(store);
   const plan = buildPlan(store, request, budget);
-  const problem = checkPlan(state, plan, { inTxn: false, deletedKeys: new KeyIntervals(), budget });
+  const deletedKeys = hasPutThatNeedsKey(plan) ? new KeyIntervals() : null;
+  const problem = checkPlan(state, plan, { inTxn: false, deletedKeys, budget });
   if (problem !== null) return { type: 'error', code: problem };
   if (budget.isExceeded) return { type: 'error', code: 'requestTooLarge' };
   if (countOperations(plan) > 1) store.operations.txn++;
@@ -146,17 +147,27 @@ function countOperations(plan: Plan): number {
   return plan.type === 'single' ? 1 : plan.plans.reduce((sum, child) => sum + countOperations(child), 0);
 }
 
+function hasPutThatNeedsKey(plan: Plan): boolean {
+  return plan.type === 'single' ? plan.op.type === 'put' && needsKey(plan.op) : plan.plans.some(hasPutThatNeedsKey);
+}
+
+/** Whether the put fails unless its key exists. */
+function needsKey({ ignoreValue, ignoreLease }: PutRequest): boolean {
+  return ignoreValue === true || ignoreLease === true;
+}
+
 interface CheckContext {
   readonly inTxn: boolean;
-  /** Keys that earlier operations of the transaction delete. */
-  readonly deletedKeys: KeyIntervals;
+  /** Keys that earlier operations of the transaction delete. Null if no put depends on them. */
+  readonly deletedKeys: KeyIntervals | null;
   readonly budget: ScanBudget;
 }
 
 function checkPlan(state: KvState, plan: Plan, context: CheckContext): KvErrorCode | null {
   if (plan.type === 'single') return checkOperation(state, plan.op, context);
+  const childContext = context.inTxn ? context : { ...context, inTxn: true };
   for (const child of plan.plans) {
-    const problem = checkPlan(state, child, { ...context, inTxn: true });
+    const problem = checkPlan(state, child, childContext);
     if (problem !== null) return problem;
   }
   return null;
@@ -181,7 +192,7 @@ function checkOperation(state: KvState, op: Exclude<RequestOp, TxnRequest>, cont
       budget.onPut(op);
       return checkPut(state, op, context);
     case 'deleteRange':
-      deletedKeys.add(op.key, upperBound(op.key, op.rangeEnd));
+      deletedKeys?.add(op.key, upperBound(op.key, op.rangeEnd));
       budget.onDelete(op);
       return null;
   }
@@ -194,10 +205,9 @@ function checkPut(
 ): KvErrorCode | null {
   const { lease: id = NO_LEASE } = put;
   const leaseError: KvErrorCode | null = id === NO_LEASE || leases.get(id) !== undefined ? null : 'leaseNotFound';
-  const needsKey = put.ignoreValue === true || put.ignoreLease === true;
   // Keys that this transaction has deleted count as missing. etcd 3.4.23 lacks this check, so there a put with
   // `ignoreValue` or `ignoreLease` on such a key crashes every member.
-  const isMissing = needsKey && (store.get(put.key) === undefined || deletedKeys.has(put.key));
+  const isMissing = needsKey(put) && (store.get(put.key) === undefined || deletedKeys?.has(put.key) === true);
   const keyError: KvErrorCode | null = isMissing ? 'keyNotFound' : null;
   // etcd checks the lease first in a single put, and the key first in a transaction.
   return inTxn ? (keyError ?? leaseError) : (leaseError ?? keyError);
