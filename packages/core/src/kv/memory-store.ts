@@ -34,6 +34,14 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     return position < 0 ? undefined : chunk.values[position];
   }
 
+  /** Returns the value of the greatest key that is at most `key`. */
+  getFloor(key: Uint8Array): Value | undefined {
+    const chunk = this.#chunks[this.#findChunk(key)];
+    if (chunk === undefined) return undefined;
+    const position = search(chunk.keys, identity, key);
+    return chunk.values[position >= 0 ? position : ~position - 1];
+  }
+
   put(key: Uint8Array, value: Value): void {
     this.update(key, () => value);
   }

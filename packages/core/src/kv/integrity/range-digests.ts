@@ -3,8 +3,9 @@
  * A range query loads and verifies whole buckets. It therefore notices if a damaged page hides, duplicates or reverts
  * an entry.
  */
+import { defined } from '../../base/assert.ts';
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
-import { isEmpty, isWithin, type KeyRange, successor } from '../bounds.ts';
+import { isEmpty, isWithin, type KeyRange } from '../bounds.ts';
 import { MemoryStore } from '../memory-store.ts';
 import { type EntryChange, updateDigest } from './tally.ts';
 
@@ -56,7 +57,7 @@ export class RangeDigests {
 
   /** Returns the bucket that covers `key`. */
   bucketAt(key: Uint8Array): Bucket {
-    return this.#bucketBefore(successor(key));
+    return defined(this.#buckets.getFloor(key), 'the buckets cover all keys');
   }
 
   /** Visits the buckets that overlap [from, to), until `visit` returns false. */
