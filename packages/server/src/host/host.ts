@@ -11,6 +11,8 @@ import {
 import { CHANNELS } from '../base/channels.ts';
 import { asError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
+import { PeriodicChecks } from '../base/periodic-checks.ts';
+import { PEER_PROBE_INTERVAL_MS } from '../metrics/peer-probe.ts';
 import { FileDisk } from '../storage/disk/file-disk.ts';
 import { realFileSystem } from '../storage/disk/file-system.ts';
 import type { DiskShortage } from '../storage/disk/shortage-retrier.ts';
@@ -40,11 +42,15 @@ import { Requests } from './requests.ts';
 import type { MemberTelemetry } from './telemetry.ts';
 import { RealWorld } from './world/real-world.ts';
 
+const SETTLED_CHECK_INTERVAL_MS = 500;
+
 export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>> {
   readonly options: HostOptions;
   readonly telemetry: MemberTelemetry;
   readonly requests: Requests<Result, Query, Answer>;
   readonly links: PeerLinks;
+  /** These checks back off while the cluster is settled and its log does not grow. */
+  readonly checks: PeriodicChecks;
   /** The members in the newest configuration. */
   readonly clusterMembers: ClusterMembers;
   readonly membershipService: MembershipService;
@@ -87,6 +93,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const isJoining = options.join === true || (disk instanceof FileDisk && disk.identity.joins === true);
     this.options = { ...options, join: isJoining };
     this.telemetry = telemetry;
+    this.checks = new PeriodicChecks(options.clock);
     this.#disk = disk;
     this.#recovery = new Recovery(options, disk);
     this.stopped = this.#stoppedResolvers.promise;
@@ -123,7 +130,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     });
     this.requests = new Requests(this, this.#driver, () => this.#world.scheduleTick());
     this.replacement = new ReplacementService(this, disk instanceof FileDisk ? disk : null, environment);
-    if (this.links.tcp !== null && !this.clusterMembers.isFixed) this.replacement.start();
+    if (this.links.tcp !== null && !this.clusterMembers.isFixed) this.replacement.start(this.checks);
     this.onClose(() => this.replacement.close());
     this.#quorumMonitor = this.#newQuorumMonitor();
     this.catchUp = new CatchUp(this, {
@@ -204,8 +211,9 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       status: () => this.status(),
       onHeard: (peer) => this.#quorumMonitor.onFrameFrom(peer),
       onLinkChange: (peer, isUp) => {
+        this.checks.onActivity();
         if (!isUp) return this.#world.onUnreachable(peer);
-        this.telemetry.onLinkUp();
+        this.telemetry.probePeers();
         this.catchUp.retryRead();
       },
     });
@@ -250,6 +258,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   #newMembershipService(): MembershipService {
     return new MembershipService({
       clock: this.options.clock,
+      checks: this.checks,
       driver: () => this.#driver,
       schedule: () => this.#world.scheduleTick(),
       clusterMembers: this.clusterMembers,
@@ -330,8 +339,27 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#disk.waitWhenFull({ logger: this.options.logger, hasStore: this.#machineBinding.durable !== undefined });
     this.admission.onStarted();
     this.#quorumMonitor.start(this.links.tcp !== null || this.options.network !== undefined);
+    this.#startChecks();
     this.catchUp.start();
     this.#openResult.resolve(null);
+  }
+
+  #startChecks(): void {
+    const cancelProbes = this.checks.every(PEER_PROBE_INTERVAL_MS, () => this.telemetry.probePeers());
+    const cancelSettledCheck = this.checks.every(SETTLED_CHECK_INTERVAL_MS, () => !this.#isSettled());
+    this.onClose(async () => {
+      cancelProbes();
+      cancelSettledCheck();
+    });
+  }
+
+  /** Whether there is a leader, and no member may be waiting to be admitted, promoted or replaced. */
+  #isSettled(): boolean {
+    const { leader, configuration } = this.status();
+    const isActive = (id: number): boolean => id === this.options.self.id || this.admission.isActiveMember(id);
+    return (
+      leader !== 0 && !configuration.joint && configuration.members.every(({ id, votes }) => votes && isActive(id))
+    );
   }
 
   /** Stops the member. Other components also call this on a fatal error. */
@@ -345,11 +373,14 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   #tick(): void {
-    const wasRepairing = this.#status?.isRepairing === true;
+    const previous = this.#status;
+    const wasRepairing = previous?.isRepairing === true;
     this.#status = null;
     this.#driver.turn();
     const status = this.#driver.status();
     this.#status = status;
+    const hasLogChanged = status.lastIndex !== previous?.lastIndex || status.appliedIndex !== previous.appliedIndex;
+    if (hasLogChanged || status.leader === 0 || status.isRepairing) this.checks.onActivity();
     if (wasRepairing && !status.isRepairing) this.catchUp.retryRead();
     this.links.eventLog?.observe();
     const hasMembershipChanged = this.clusterMembers.observe(status.configuration, status.lastIndex > 0);

@@ -75,8 +75,8 @@ export class MemberTelemetry {
     this.#commitSeconds?.observe(seconds);
   }
 
-  /** Called when a peer is connected. Measures the round trip now and every few seconds. */
-  onLinkUp(): void {
+  /** Measures the round trip to each peer once. */
+  probePeers(): void {
     this.#probe.probe();
   }
 

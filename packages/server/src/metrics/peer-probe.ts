@@ -2,7 +2,7 @@ import { connect } from 'node:net';
 import { Histogram, ROUND_TRIP_BUCKETS } from './histogram.ts';
 
 /** Probe interval, the same as etcd's. */
-const INTERVAL_MS = 4_000;
+export const PEER_PROBE_INTERVAL_MS = 4_000;
 const TIMEOUT_MS = 3_000;
 
 export interface ProbedPeer {
@@ -19,13 +19,11 @@ export class PeerProbe {
   readonly #getPeers: () => readonly ProbedPeer[];
   #roundTripHistograms = new Map<number, Histogram>();
   readonly #nowUs: () => number;
-  readonly #timer: NodeJS.Timeout;
   #isStopped = false;
 
   constructor(getPeers: () => readonly ProbedPeer[], nowUs: () => number) {
     this.#nowUs = nowUs;
     this.#getPeers = getPeers;
-    this.#timer = setInterval(() => this.probe(), INTERVAL_MS).unref();
   }
 
   /** Histograms of round-trip times, by peer id. */
@@ -47,7 +45,6 @@ export class PeerProbe {
 
   stop(): void {
     this.#isStopped = true;
-    clearInterval(this.#timer);
   }
 
   #measure({ host, port }: ProbedPeer, histogram: Histogram): void {

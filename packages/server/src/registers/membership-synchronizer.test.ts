@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { MembershipSynchronizer } from './membership-synchronizer.ts';
 
 beforeEach(() => void vi.useFakeTimers());
@@ -16,7 +17,7 @@ function createLeader({ members, voters, voting }: Record<'members' | 'voters' |
   const machine = { registers: { epoch: 1, first: [1], members, voters, before: [1] }, rules: { agreed: 2 } };
   const submit = vi.fn();
   const synchronizer = new MembershipSynchronizer(
-    { machine, requests: { submit }, status: () => ({ role: 'leader', configuration }) as never },
+    { checks: SYSTEM_CLOCK, machine, requests: { submit }, status: () => ({ role: 'leader', configuration }) as never },
     1,
     {
       status: () => ({ phase: 'running', membership: machine.registers, voting }) as never,

@@ -12,6 +12,8 @@ import {
   type Rules,
 } from '@polder/core';
 import type { HostStatus } from '@polder/core/registers';
+import type { Cancel } from '../base/clock.ts';
+import type { PeriodicChecks } from '../base/periodic-checks.ts';
 
 const CHECK_INTERVAL_MS = 250;
 /** A proposal may be lost, so it is retried after this delay if the epoch has not changed. */
@@ -28,6 +30,7 @@ const MIN_RULES_VERSION = 2;
 export interface ClusterView {
   readonly machine: { readonly registers: Membership | null; readonly rules: Pick<Rules, 'agreed'> };
   status(): Pick<DriverStatus, 'role' | 'leader' | 'configuration'>;
+  readonly checks: Pick<PeriodicChecks, 'every'>;
   readonly requests: { submit(command: Uint8Array): void };
 }
 
@@ -47,7 +50,7 @@ export class MembershipSynchronizer {
   readonly #cluster: ClusterView;
   readonly #member: number;
   readonly #registers: LocalRegisters;
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopChecking: Cancel;
   #configuration: DriverStatus['configuration'] | null = null;
   #agreedMembership: Membership | null = null;
   #isInSync = false;
@@ -58,12 +61,14 @@ export class MembershipSynchronizer {
     this.#cluster = cluster;
     this.#member = member;
     this.#registers = registers;
-    this.#timer = setInterval(() => this.check(), CHECK_INTERVAL_MS);
-    this.#timer.unref();
+    this.#stopChecking = cluster.checks.every(CHECK_INTERVAL_MS, () => {
+      this.check();
+      return !this.#isInSync;
+    });
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#stopChecking();
   }
 
   check(): void {

@@ -35,7 +35,10 @@ interface AlarmReport {
   readonly listsYou: boolean;
 }
 
-export type AlarmHost = Pick<Host<never, never, never, never>, 'options' | 'links' | 'onClose' | 'clusterMembers'>;
+export type AlarmHost = Pick<
+  Host<never, never, never, never>,
+  'options' | 'links' | 'checks' | 'onClose' | 'clusterMembers'
+>;
 
 /** The local conditions that raise an alarm for this member. */
 export interface LocalConditions {
@@ -64,12 +67,13 @@ export class AlarmTracker implements Alarms {
     this.#corruptAlarms = stored?.corrupt ?? NO_ALARMS;
     this.corruption = this.#createCorruptionAlarms();
     this.#network = host.links.openChannel(CHANNELS.alarms, (from, _, frame) => this.#onFrame(from, frame));
-    const timer = setInterval(() => {
-      if (this.isNoSpaceRaised || conditions.lacksRoom() || this.#listCorrupt().length > 0) this.#broadcastReport();
-    }, BROADCAST_INTERVAL_MS);
-    timer.unref();
+    const stopBroadcasting = host.checks.every(BROADCAST_INTERVAL_MS, () => {
+      const hasAlarm = this.isNoSpaceRaised || conditions.lacksRoom() || this.#listCorrupt().length > 0;
+      if (hasAlarm) this.#broadcastReport();
+      return hasAlarm;
+    });
     host.onClose(async () => {
-      clearInterval(timer);
+      stopBroadcasting();
       if (conditions.isDamaged()) this.#broadcastReport();
     });
   }
@@ -140,6 +144,7 @@ export class AlarmTracker implements Alarms {
   #updateAlarms(noSpace: AlarmSet, corrupt: AlarmSet): boolean {
     if (noSpace === this.#noSpaceAlarms && corrupt === this.#corruptAlarms) return false;
     const { logger, dataDirectory } = this.#host.options;
+    this.#host.checks.onActivity();
     this.#noSpaceAlarms = noSpace;
     this.#corruptAlarms = corrupt;
     if (dataDirectory === undefined) return true;

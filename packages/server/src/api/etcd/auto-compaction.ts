@@ -32,7 +32,7 @@ export interface Schedule {
   onCompacted(nowMs: number, revision: number): void;
 }
 
-export type CompactionHost = Pick<Host<never, never, never, never>, 'options' | 'onClose'>;
+export type CompactionHost = Pick<Host<never, never, never, never>, 'options' | 'checks' | 'onClose'>;
 
 /** Returns null if automatic compaction is off. Throws `InvalidOptions`. */
 export function createSchedule(options: AutoCompactionOptions, nowMs: number, revision: number): Schedule | null {
@@ -142,12 +142,11 @@ function startHistorySizeMonitor(host: CompactionHost, store: Store, hasRetentio
   const closeController = new AbortController();
   const warn = (fields: object, message: string): void => logger.warn(fields, message);
   const monitor = new HistoryWarning(store, { hasRetention, warn, signal: closeController.signal });
-  const timer = setInterval(() => {
+  const stopChecking = host.checks.every(HISTORY_CHECK_INTERVAL_MS, () => {
     monitor.check().catch((error: unknown) => logger.debug({ err: error }, 'cannot measure the history'));
-  }, HISTORY_CHECK_INTERVAL_MS);
-  timer.unref();
+  });
   host.onClose(async () => {
-    clearInterval(timer);
+    stopChecking();
     closeController.abort();
   });
 }

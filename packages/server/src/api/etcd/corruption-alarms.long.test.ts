@@ -1,5 +1,7 @@
 import { utf8 } from '@polder/core';
 import { afterEach, expect, test } from 'vitest';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
+import { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { memberId64 } from '../../host/membership/cluster-members.ts';
 import { type AlarmHost, AlarmTracker } from './alarm-tracker.ts';
 
@@ -17,6 +19,7 @@ function start(id: number, { isDamaged = false, consensus = 'raft' } = {}): Alar
   const member = { onFrame: (() => undefined) as OnFrame, close: async (): Promise<void> => undefined };
   const host = {
     options: { cluster: 'test', self: { id }, consensus },
+    checks: new PeriodicChecks(SYSTEM_CLOCK),
     links: {
       reachable: () => [...runningMembers.keys()].filter((other) => other !== id),
       openChannel: (_: number, onFrame: OnFrame) => {

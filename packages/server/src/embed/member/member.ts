@@ -347,8 +347,11 @@ function createSpaceMonitor(
     quotaBytes,
     storeIsFull: () => host.status().storeIsFull,
     ...conditions,
-    onFull: (reason) =>
-      reason === null ? logger.info('writes are accepted again') : logger.warn(`this member rejects writes: ${reason}`),
+    onFull: (reason) => {
+      host.checks.onActivity();
+      if (reason === null) logger.info('writes are accepted again');
+      else logger.warn(`this member rejects writes: ${reason}`);
+    },
     isRepairing: () => host.status().isRepairing,
     onRepairOutOfSpace: () =>
       logger.warn(
@@ -356,6 +359,7 @@ function createSpaceMonitor(
         `the repair needs disk space of about twice the data size, and waits until that is available; free some space, or delete ${DAMAGED_STORE} in the data directory, which is kept only for diagnosis`,
       ),
     onDiskLow: (isLowOnSpace) => {
+      host.checks.onActivity();
       if (!isLowOnSpace) return logger.info('the disk has free space again');
       logger.warn('the disk is nearly full; this member rejects writes until there is free space');
       // Transfer leadership: another member may have space, and a leader must write every proposed entry to its

@@ -19,6 +19,7 @@ import {
   withReplacementStage,
 } from '@polder/core';
 import { type Clock } from '../../base/clock.ts';
+import type { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { sleep } from '../../base/waiting.ts';
 import type { Hello } from '../../transport/handshake.ts';
 import type { TransportLogger } from '../../transport/logger.ts';
@@ -47,6 +48,8 @@ export interface MembershipDriver {
 
 export interface MembershipServiceOptions {
   readonly clock: Clock;
+  /** Schedules the automatic membership changes. Default: the clock, which never backs off. */
+  readonly checks?: PeriodicChecks | undefined;
   readonly driver: () => MembershipDriver;
   /** Schedules a tick of the member. */
   readonly schedule: () => void;
@@ -92,6 +95,7 @@ export class MembershipService {
   #newReconciler(): MembershipReconciler {
     const { member, clusterMembers, transport, logger = NOOP_LOGGER, driver } = this.#options;
     return new MembershipReconciler({
+      checks: this.#options.checks,
       clock: this.#options.clock,
       member,
       clusterMembers,

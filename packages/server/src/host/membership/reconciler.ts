@@ -10,6 +10,7 @@
  */
 import { type DriverStatus, isUnclaimed, PolderError, RESERVED_FOR_VOTER } from '@polder/core';
 import { type Cancel, type Clock } from '../../base/clock.ts';
+import type { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import type { Hello } from '../../transport/handshake.ts';
 import type { TransportLogger } from '../../transport/logger.ts';
@@ -30,6 +31,8 @@ const MAX_ANNOUNCEMENTS = 3;
 
 export interface MembershipReconcilerOptions {
   readonly clock: Clock;
+  /** Schedules the automatic membership changes. Default: the clock, which never backs off. */
+  readonly checks?: PeriodicChecks | undefined;
   readonly member: number;
   readonly clusterMembers: ClusterMembers;
   readonly transport: Pick<PeerTransport, 'probe'>;
@@ -59,7 +62,7 @@ export class MembershipReconciler {
 
   constructor(options: MembershipReconcilerOptions) {
     this.#options = options;
-    this.#stopChecking = options.clock.every(CHECK_INTERVAL_MS, () => void this.#check());
+    this.#stopChecking = (options.checks ?? options.clock).every(CHECK_INTERVAL_MS, () => void this.#check());
   }
 
   stop(): void {

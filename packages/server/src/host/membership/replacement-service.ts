@@ -13,6 +13,7 @@ import {
   Replacements,
   replacementStageOf,
 } from '@polder/core';
+import type { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
 import { RateLimitedLogger } from '../../transport/logger.ts';
@@ -76,8 +77,11 @@ export class ReplacementService {
     if (this.#selfReplacement !== null) host.admission.setOwnReplacement(this.#selfReplacement);
   }
 
-  start(): void {
-    this.#closeController.signal.onabort = this.#host.options.clock.every(CHECK_INTERVAL_MS, () => this.#check());
+  start(checks: Pick<PeriodicChecks, 'every'> = this.#host.options.clock): void {
+    this.#closeController.signal.onabort = checks.every(CHECK_INTERVAL_MS, () => {
+      this.#check();
+      return this.#getRegistersFailure() !== null;
+    });
   }
 
   #nowUs(): number {
