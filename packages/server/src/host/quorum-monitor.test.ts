@@ -1,5 +1,5 @@
 import type { DriverStatus } from '@polder/core';
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { QuorumMonitor } from './quorum-monitor.ts';
 
@@ -165,3 +165,30 @@ it('a sole voter does not report a missing leader just because a slow startup de
   elapsedMs = 6_000;
   expect(soleVoterMonitor.isLeaderOverdue).toBe(true);
 });
+
+it.each([0, 100, 200, 300, 400])(
+  'polls rarely while in contact, and notices silence from %i ms on in time',
+  (offsetMs) => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const run = (durationMs: number): void => {
+      for (let i = 0; i < durationMs; i++) {
+        nowMs++;
+        if (nowMs % 100 === 0) for (const peer of senders) monitor.onFrameFrom(peer);
+        vi.advanceTimersByTime(1);
+      }
+    };
+    const poll = vi.spyOn(monitor, 'poll');
+    responders = [];
+    monitor.start(true);
+    run(6_000 + offsetMs);
+    expect(poll).toHaveBeenCalledTimes(12);
+    senders = [];
+    run(500 + POLL_INTERVAL_MS);
+    expect([probedPeers.size, cutOffCount]).toEqual([2, 0]);
+    run(500);
+    expect(cutOffCount).toBe(1);
+    monitor.stop();
+    expect(vi.getTimerCount()).toBe(0);
+  },
+);

@@ -48,6 +48,9 @@ export class QuorumMonitor {
   /** When this member last knew a leader. */
   #leaderLastKnownAtMs = Number.NEGATIVE_INFINITY;
   #lastPollMs: number;
+  readonly #pollIntervalMs: number;
+  /** The planned time between the last poll and the next. */
+  #pollDelayMs: number;
   #isCutOff = false;
   #stopPolling: Cancel | null = null;
 
@@ -55,6 +58,8 @@ export class QuorumMonitor {
     const { electionTimeoutUs = ELECTION_TIMEOUT_US, proposalTimeoutUs = PROPOSAL_TIMEOUT_US } = options.timing;
     this.#options = options;
     this.#electionTimeoutMs = electionTimeoutUs / 1_000;
+    this.#pollIntervalMs = this.#electionTimeoutMs / POLLS_PER_TIMEOUT;
+    this.#pollDelayMs = this.#pollIntervalMs;
     this.#gracePeriodMs = proposalTimeoutUs / 1_000;
     this.#lastPollMs = this.#options.clock.nowMs();
     this.#startedAtMs = this.#lastPollMs;
@@ -91,12 +96,23 @@ export class QuorumMonitor {
     this.#lastPollMs = this.#options.clock.nowMs();
     this.#startedAtMs = this.#lastPollMs;
     this.#silenceStartMs = this.#startedAtMs + this.#gracePeriodMs;
-    if (!hasPeers) return;
-    this.#stopPolling = this.#options.clock.every(this.#electionTimeoutMs / POLLS_PER_TIMEOUT, () => this.poll());
+    if (hasPeers) this.#schedulePoll();
+  }
+
+  /** Skips the polls that could find nothing: after a majority was heard, no probe is due for half a timeout. */
+  #schedulePoll(): void {
+    const isInContact = this.#hasLeader && this.#hasHeardMajoritySince(this.#lastPollMs - this.#pollIntervalMs);
+    this.#pollDelayMs = isInContact ? this.#electionTimeoutMs / 2 : this.#pollIntervalMs;
+    const onTimer = (): void => {
+      this.poll();
+      if (this.#stopPolling !== null) this.#schedulePoll();
+    };
+    this.#stopPolling = this.#options.clock.after(this.#pollDelayMs, onTimer, 'background');
   }
 
   stop(): void {
     this.#stopPolling?.();
+    this.#stopPolling = null;
   }
 
   /** Called for each frame from a peer. */
@@ -108,7 +124,7 @@ export class QuorumMonitor {
   poll(): void {
     const nowMs = this.#options.clock.nowMs();
     // If this process was paused or busy, the peers' frames are still unread, so the silence proves nothing.
-    const wasBusy = nowMs - this.#lastPollMs > (2 * this.#electionTimeoutMs) / POLLS_PER_TIMEOUT;
+    const wasBusy = nowMs - this.#lastPollMs > this.#pollDelayMs + this.#pollIntervalMs;
     if (wasBusy && !this.#isCutOff) this.#silenceStartMs = Math.max(this.#silenceStartMs, nowMs);
     this.#lastPollMs = nowMs;
     this.#evaluate();
@@ -127,6 +143,8 @@ export class QuorumMonitor {
     this.#configurationIndex = configurationIndex;
     // Restart the timer for a new leader too, because a majority has just elected that leader, or still follows it.
     if (leader !== 0 && !this.#hasLeader) this.#silenceStartMs = nowMs;
+    // Skipped polls must not shorten the time that an election may take.
+    if (this.#hasLeader) this.#leaderLastKnownAtMs += this.#pollDelayMs - this.#pollIntervalMs;
     this.#hasLeader = leader !== 0;
     if (this.#hasLeader) this.#leaderLastKnownAtMs = nowMs;
     const leaderlessMs = nowMs - Math.max(this.#leaderLastKnownAtMs, this.#silenceStartMs);
