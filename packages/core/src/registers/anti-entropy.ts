@@ -32,6 +32,7 @@ const FEED_START: Cursor = { life: 0, at: 0 };
 const [BOOT_MODULUS, START_TIME_MODULUS_MS] = [2 ** 12, 2 ** 20];
 /** Maximum number of nonces (`proof`) issued in one boot. */
 const MAX_NONCES_PER_BOOT = 2 ** 32;
+const QUIET_PULLS_BEFORE_BACKOFF = 10;
 
 interface Peer {
   /** Whether the peer has recorded the ID of this member's data directory. */
@@ -67,7 +68,10 @@ interface Peer {
   lastContactUs: number;
   /** When this member was last fully caught up with the peer, or -1 if it never was. */
   lastCaughtUpUs: number;
+  /** When the next pull is due without backoff. */
   nextPullUs: number;
+  /** Number of consecutive pulls with nothing to exchange. Only counted if `idleExchangeUs` is set. */
+  quietPulls?: number | undefined;
   /**
    * A new directory ID that the peer has announced but not yet confirmed. The peer must echo `nonce` in its `join`
    * message (as `proof`), to show that the message is not stale.
@@ -151,7 +155,7 @@ export class AntiEntropy extends SerializableState {
   /** Returns the peers that are suspected to be down. No tombstone is collected until they are back (zoo rule G12). */
   suspectedPeers(): number[] {
     const { now, timing } = this.#context;
-    return this.#context.peers.filter((id) => this.#peer(id).lastContactUs + timing.awayUs <= now.monotonicUs);
+    return this.#context.peers.filter((id) => this.#silentSinceUs(this.#peer(id)) + timing.awayUs <= now.monotonicUs);
   }
 
   /**
@@ -169,7 +173,7 @@ export class AntiEntropy extends SerializableState {
 
   deadlineUs(): number {
     let next = this.#hints.deadlineUs();
-    for (const { nextPullUs } of this.#peers.values()) next = Math.min(next, nextPullUs);
+    for (const peer of this.#peers.values()) next = Math.min(next, this.#pullDueUs(peer));
     return next;
   }
 
@@ -177,7 +181,9 @@ export class AntiEntropy extends SerializableState {
     const { now, timing, rules, store } = this.#context;
     this.#maybeJoin();
     for (const [id, peer] of this.#peers) {
-      if (peer.nextPullUs > now.monotonicUs) continue;
+      if (this.#pullDueUs(peer) > now.monotonicUs) continue;
+      peer.lastContactUs = this.#silentSinceUs(peer);
+      peer.quietPulls = this.#isQuiet(peer) ? (peer.quietPulls ?? 0) + 1 : undefined;
       // Poll more often until this member has joined, so that joining is quick.
       peer.nextPullUs =
         now.monotonicUs + (store.countsInQuorum ? timing.exchangeUs : Math.min(timing.exchangeUs, timing.retryUs));
@@ -185,6 +191,43 @@ export class AntiEntropy extends SerializableState {
       if (rules.exchanges || !peer.isInitialSyncDone) this.#pull(id, peer);
     }
     this.#hints.tick();
+  }
+
+  /** Ends the backoff, because every response reports the staleness. */
+  onClientRequest(): void {
+    for (const peer of this.#peers.values()) peer.quietPulls = undefined;
+  }
+
+  #pullDueUs(peer: Peer): number {
+    const { exchangeUs, idleExchangeUs = exchangeUs } = this.#context.timing;
+    const isBackedOff = (peer.quietPulls ?? 0) >= QUIET_PULLS_BEFORE_BACKOFF && this.#isQuiet(peer);
+    return peer.nextPullUs + (isBackedOff ? idleExchangeUs - exchangeUs : 0);
+  }
+
+  /** Whether backoff is enabled, and the peer has answered the last periodic pull in full. */
+  #mayBackOff({ lastCaughtUpUs, nextPullUs }: Peer): boolean {
+    const { exchangeUs, idleExchangeUs } = this.#context.timing;
+    return idleExchangeUs !== undefined && lastCaughtUpUs >= Math.max(0, nextPullUs - exchangeUs);
+  }
+
+  /** Whether both members have the same writes, and no join, expiry, tombstone or wrong clock waits for an exchange. */
+  #isQuiet(peer: Peer): boolean {
+    const { store } = this.#context;
+    return (
+      this.#mayBackOff(peer) &&
+      store.countsInQuorum &&
+      peer.participation === 'now' &&
+      store.durable.due.size === 0 &&
+      this.#context.clockState === 'trusted' &&
+      isSameVector(peer.versionVector, store.vector)
+    );
+  }
+
+  /** The time for which a pull was postponed does not count as the peer's silence. */
+  #silentSinceUs(peer: Peer): number {
+    const { now, timing } = this.#context;
+    if (!this.#mayBackOff(peer)) return peer.lastContactUs;
+    return Math.max(peer.lastContactUs, now.monotonicUs - timing.exchangeUs);
   }
 
   // ── pushing writes ────────────────────────────────────────────────────────────────────────────────────────
@@ -245,6 +288,7 @@ export class AntiEntropy extends SerializableState {
     const { store, limits, now } = this.#context;
     this.#context.checkOwnWrites(seen);
     const peer = this.#recordContact(from);
+    if (!isSameVector(peer.versionVector, seen)) peer.quietPulls = undefined;
     peer.versionVector = this.#hasSameBindings(bindings) ? seen : null;
     peer.participation = joined;
     peer.wallMs = wallMs;
@@ -496,6 +540,10 @@ export class AntiEntropy extends SerializableState {
  */
 function computeFeedId({ boot, startWallMs }: RegistersContext): number {
   return (boot % BOOT_MODULUS) * START_TIME_MODULUS_MS + (startWallMs % START_TIME_MODULUS_MS);
+}
+
+function isSameVector(a: VectorClock | null, b: VectorClock): boolean {
+  return a !== null && dominatesOrEquals(a, b) && dominatesOrEquals(b, a);
 }
 
 function newPeer(): Peer {

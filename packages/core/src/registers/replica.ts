@@ -164,6 +164,7 @@ export class Registers extends SerializableState {
         if (this.#isStarted && this.#isAddressedToSelf(event)) this.#onReceive(event);
         return;
       case 'request':
+        this.#antiEntropy.onClientRequest();
         if (this.#isStarted) return this.#coordinator.onRequest(event.id, event.request);
         return this.#context.respond(event.id, rejectionOutcome(event.request, 'Starting'));
       case 'cancel':

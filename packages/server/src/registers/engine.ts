@@ -24,9 +24,9 @@ import { type RegistersSettings, toInitialData } from './settings.ts';
 
 /**
  * Anti-entropy intervals, long enough that an idle store costs little. Any write missed by hinted handoff is fetched
- * within a second (`exchangeUs`).
+ * within a second (`exchangeUs`), because its writer's pull ends the backoff (`idleExchangeUs`).
  */
-const TIMING: RegisterTiming = { ...REGISTER_TIMING, exchangeUs: 1_000_000 };
+const TIMING: RegisterTiming = { ...REGISTER_TIMING, exchangeUs: 1_000_000, idleExchangeUs: 5_000_000 };
 const PROGRESS_INTERVAL_MS = 2_000;
 
 /** The parts of the member that the registers use. */
