@@ -4,6 +4,8 @@
  */
 import { join } from 'node:path';
 import { PolderError } from '@polder/core';
+import { type Cancel, SYSTEM_CLOCK } from '../../base/clock.ts';
+import { PeriodicChecks } from '../../base/periodic-checks.ts';
 import type { FileSystem } from './file-system.ts';
 import { IDENTITY_FILE, isLogSegment, REPLACE_ADVICE } from './identity.ts';
 
@@ -29,8 +31,11 @@ export class DirectoryWatch {
   readonly #directoryInode: Promise<Inode>;
   readonly #segmentInodes = new Map<string, Promise<Inode>>();
   readonly #onLost: (loss: DirectoryLoss) => void;
-  readonly #timer: NodeJS.Timeout;
-  #isChecking = false;
+  readonly #checks = new PeriodicChecks(SYSTEM_CLOCK);
+  readonly #stopChecking: Cancel;
+  #pendingCheck: Promise<void> | undefined;
+  /** The pending check, if it is the first after a backoff. */
+  #blockingCheck: Promise<void> | undefined;
   #isStopped = false;
 
   /** `onLost` is called at most once. */
@@ -39,8 +44,17 @@ export class DirectoryWatch {
     this.#fileSystem = fileSystem;
     this.#onLost = onLost;
     this.#directoryInode = this.#statInode('');
-    this.#timer = setInterval(() => void this.#check(), CHECK_INTERVAL_MS);
-    this.#timer.unref();
+    this.#stopChecking = this.#checks.every(CHECK_INTERVAL_MS, () => void this.#check());
+  }
+
+  /**
+   * Must be called before each disk operation, which must wait for the result. The last check of an idle directory may
+   * be seconds old, so a write could otherwise be acknowledged long after the loss.
+   */
+  checkAfterBackoff(): Promise<void> | undefined {
+    if (this.#checks.isBackedOff) this.#blockingCheck = this.#check();
+    this.#checks.onActivity();
+    return this.#blockingCheck;
   }
 
   /** Must be called when a file has been opened. */
@@ -60,15 +74,19 @@ export class DirectoryWatch {
 
   stop(): void {
     this.#isStopped = true;
-    clearInterval(this.#timer);
+    this.#stopChecking();
   }
 
-  async #check(): Promise<void> {
+  #check(): Promise<void> {
     // Do not overlap checks: on a stalled disk they would occupy every thread of the libuv pool.
-    if (this.#isChecking) return;
-    this.#isChecking = true;
+    this.#pendingCheck ??= this.#reportLoss();
+    return this.#pendingCheck;
+  }
+
+  async #reportLoss(): Promise<void> {
     const loss = await this.#findLoss();
-    this.#isChecking = false;
+    this.#pendingCheck = undefined;
+    this.#blockingCheck = undefined;
     if (loss === null || this.#isStopped) return;
     this.stop();
     this.#onLost(loss);

@@ -227,8 +227,9 @@ export class FileDisk implements Disk {
     if (operation.type === 'sync' && this.#coalesceSync(token, operation.file)) return;
     for (const name of names) this.#coalescableAppends.delete(name);
     // An operation on the whole directory waits for all earlier ones.
-    const predecessors =
+    const predecessors: Predecessors[number][] =
       names.length === 0 ? [...this.#queueTails.values()] : names.map((name) => this.#queueTails.get(name));
+    predecessors.push(this.#directoryWatch.checkAfterBackoff());
     const tail =
       operation.type === 'append'
         ? this.#appendAfter(predecessors, token, operation)

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync
 import { join } from 'node:path';
 import type { DiskOperation, DiskResult } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { FileDisk } from './file-disk.ts';
 import { type FileSystem, realFileSystem } from './file-system.ts';
 import { isQuarantineUnfinished, quarantineFiles } from './quarantine.ts';
@@ -123,4 +123,17 @@ test('quarantining loses no file, wherever it is interrupted', async () => {
     expect(readIdentity()).toMatchObject({ joins: true, replaces: true });
     expect(readIdentity().directory).not.toBe(disk.identity.directory);
   }
+});
+
+test.each([
+  ['succeeds if the directory is in place', false, { type: 'done' }],
+  ['fails if the directory is gone', true, { code: 'DirectoryLost' }],
+])('the first write after a quiet time %s', async (_, isRemoved, expected) => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { path, disk, run } = await openWithLog();
+  vi.advanceTimersByTime(60_000);
+  if (isRemoved) rmSync(path, { recursive: true });
+  expect(await run(append('log-2.wal'))).toMatchObject(expected);
+  await disk.close();
 });
