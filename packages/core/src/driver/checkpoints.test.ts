@@ -5,7 +5,7 @@ import type { Entry, RecoveredState } from '../consensus/replica.ts';
 import { DurableKvStateMachine, encodeKvRequest } from '../kv/index.ts';
 import { MemoryStorage } from '../kv/memory-storage.test-support.ts';
 import type { DiskResult } from '../world/world.ts';
-import { Checkpoints } from './checkpoints.ts';
+import { type CheckpointOptions, Checkpoints } from './checkpoints.ts';
 
 const DONE: DiskResult = { type: 'done' };
 const SECOND_US = 1_000_000;
@@ -17,11 +17,11 @@ function entryAt(index: number, term = 2): Entry {
   return { index, term, origin, command: encodeKvRequest({ type: 'put', key: utf8(`k${index}`) }) };
 }
 
-/** Creates a store that has applied entries 1 to 3 of term 2, and starts a checkpoint. */
-function startCheckpoint() {
+/** Creates a store that has applied entries 1 to 3 of term 2, and starts a checkpoint if one is due. */
+function startCheckpoint(options: CheckpointOptions = { checkpointUs: 0 }) {
   const storage = new MemoryStorage();
   const machine = new DurableKvStateMachine({ storage });
-  const checkpoints = new Checkpoints(machine, () => 1, { checkpointUs: 0 });
+  const checkpoints = new Checkpoints(machine, () => 1, options);
   const complete = (result: DiskResult) => {
     storage.deliver(result.type === 'error' ? 'error' : 'done');
     return checkpoints.onDisk(0, 1, result);
@@ -83,4 +83,27 @@ test('a peer’s snapshot waits for a checkpoint in progress, and is dropped if 
     ['store-0-0'],
     3,
   ]);
+});
+
+describe('the interval for a light load', () => {
+  const options = { lightLoadCheckpointUs: 5 * SECOND_US, checkpointBytes: 40_000 };
+
+  test('postpones a checkpoint, but not its retry', () => {
+    const { checkpoints, complete } = startCheckpoint(options);
+    checkpoints.maybeBegin(5 * SECOND_US - 1, 2);
+    expect(checkpoints.dueUs).toBe(5 * SECOND_US);
+    checkpoints.maybeBegin(5 * SECOND_US, 2);
+    complete(diskError('ENOSPC'));
+    expect(checkpoints.dueUs).toBe(SECOND_US);
+  });
+
+  test('does not apply while work waits for the checkpoint', () => {
+    expect(startCheckpoint({ ...options, isAwaited: () => true }).checkpoints.dueUs).toBe(SECOND_US);
+  });
+
+  test('ends when changes accumulate', () => {
+    const { machine, checkpoints } = startCheckpoint(options);
+    for (let index = 4; machine.overlayBytes < 10_000; index++) machine.apply(entryAt(index));
+    expect(checkpoints.dueUs).toBe(SECOND_US);
+  });
 });

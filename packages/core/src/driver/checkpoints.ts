@@ -36,12 +36,17 @@ export interface CheckpointOptions {
    * only benefit is a shorter replay at the next start.
    */
   readonly checkpointUs?: number;
+  /** The interval while new entries have changed less than a quarter of `checkpointBytes`. Default: `checkpointUs`. */
+  readonly lightLoadCheckpointUs?: number;
+  /** Returns whether work is waiting for the next checkpoint, so that `checkpointUs` applies under any load. */
+  readonly isAwaited?: () => boolean;
   /** Size of the in-memory changes that triggers a checkpoint before the interval has elapsed. Default: 16 MiB. */
   readonly checkpointBytes?: number;
 }
 
 const DEFAULT_INTERVAL_US = 1_000_000;
 const CHECKPOINT_BYTES = 16 * 1024 * 1024;
+const LIGHT_LOAD_FRACTION = 1 / 4;
 const DISK_FULL_RETRY_US = 1_000_000;
 const FIRST_STORE = 'store-0-0';
 /** The store operation in progress. */
@@ -83,6 +88,8 @@ export class Checkpoints extends SerializableState {
   readonly #machine: DiskBackedStateMachine<unknown, unknown, unknown>;
   readonly #nextToken: () => number;
   readonly #intervalUs: number;
+  readonly #lightLoadDelayUs: number;
+  readonly #isAwaited: () => boolean;
   readonly #thresholdBytes: number;
   #operation: (typeof OPERATIONS)[number] = 'idle';
   /** Token of the operation in progress. */
@@ -90,7 +97,7 @@ export class Checkpoints extends SerializableState {
   /** A peer's snapshot that has arrived and is not adopted yet. */
   #peerSnapshot: SnapshotId | null = null;
   #isPeerSnapshotDurable = false;
-  /** When to write the applied changes. Infinity if there are none. */
+  /** When to write the applied changes, unless the load is light. Infinity if there are none. */
   #dueUs = Number.POSITIVE_INFINITY;
   #isDiskFull = false;
   /** Whether the last write failed, and will be retried. */
@@ -99,12 +106,19 @@ export class Checkpoints extends SerializableState {
   constructor(
     machine: DiskBackedStateMachine<unknown, unknown, unknown>,
     nextToken: () => number,
-    { checkpointUs = DEFAULT_INTERVAL_US, checkpointBytes = CHECKPOINT_BYTES }: CheckpointOptions,
+    {
+      checkpointUs = DEFAULT_INTERVAL_US,
+      lightLoadCheckpointUs = checkpointUs,
+      isAwaited = () => false,
+      checkpointBytes = CHECKPOINT_BYTES,
+    }: CheckpointOptions,
   ) {
     super();
     this.#machine = machine;
     this.#nextToken = nextToken;
     this.#intervalUs = checkpointUs;
+    this.#lightLoadDelayUs = lightLoadCheckpointUs - checkpointUs;
+    this.#isAwaited = isAwaited;
     this.#thresholdBytes = checkpointBytes;
   }
 
@@ -124,7 +138,19 @@ export class Checkpoints extends SerializableState {
 
   /** When to call `maybeBegin` again. */
   get dueUs(): number {
-    return this.isBusy || this.hasPeerSnapshot ? Number.POSITIVE_INFINITY : this.#dueUs;
+    if (this.isBusy || this.hasPeerSnapshot) return Number.POSITIVE_INFINITY;
+    return this.#mayPostpone() ? this.#dueUs + this.#lightLoadDelayUs : this.#dueUs;
+  }
+
+  /** Whether the load is light. Retries, and background work that applies no entries, are never postponed. */
+  #mayPostpone(): boolean {
+    if (this.#lightLoadDelayUs === 0 || this.#dueUs === Number.POSITIVE_INFINITY || this.isRetrying) return false;
+    const machine = this.#machine;
+    return (
+      machine.appliedIndex() > machine.durable.index &&
+      machine.overlayBytes < LIGHT_LOAD_FRACTION * this.#thresholdBytes &&
+      !this.#isAwaited()
+    );
   }
 
   /** Whether a peer's snapshot is about to replace this state, which makes a checkpoint useless. */
@@ -178,7 +204,7 @@ export class Checkpoints extends SerializableState {
     if (this.isBusy || this.hasPeerSnapshot || isClean) return;
     if (this.#dueUs === Number.POSITIVE_INFINITY) this.#dueUs = nowUs + this.#intervalUs;
     const isOverLimit = !this.isRetrying && machine.overlayBytes >= this.#thresholdBytes;
-    if (nowUs < this.#dueUs && !isOverLimit) return;
+    if (nowUs < this.dueUs && !isOverLimit) return;
     if (machine.isPreparing === true && machine.mayApply) return;
     this.#begin('checkpointing');
     try {

@@ -126,7 +126,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       hosted: this.#machineBinding,
       clients: this.#newClientPort(),
       observer: telemetry.progress,
-      sizes: environment.sizes ?? {},
+      sizes: environment.sizes ?? this.#machineBinding.sizes ?? {},
     });
     this.requests = new Requests(this, this.#driver, () => this.#world.scheduleTick());
     this.replacement = new ReplacementService(this, disk instanceof FileDisk ? disk : null, environment);

@@ -1,5 +1,5 @@
 /** What a host needs from the state machine that it replicates. */
-import type { DiskBackedStateMachine, StateMachine, Timekeeper } from '@polder/core';
+import type { CheckpointOptions, DiskBackedStateMachine, StateMachine, Timekeeper } from '@polder/core';
 import type { LmdbStorageOptions, StorageUsage } from '../storage/lmdb-storage.ts';
 
 export type HostedMachine<Result, Query, Answer> =
@@ -11,6 +11,8 @@ export interface MachineBinding<Result, Query, Answer, Machine extends HostedMac
   readonly machine: Machine;
   /** The same object as `machine` if it is disk-backed, and undefined otherwise. */
   readonly durable?: DiskBackedStateMachine<Result, Query, Answer>;
+  /** Used unless the environment sets sizes. */
+  readonly sizes?: { readonly checkpoints: CheckpointOptions };
   readonly timekeeper?: Timekeeper<Result, Query, Answer>;
   /** Returns the revision that `applied` events report. */
   readonly revision: () => number;

@@ -45,6 +45,7 @@ import { checkRegistersSettings, type RegistersSettings } from '../../registers/
 import { LmdbStorage } from '../../storage/lmdb-storage.ts';
 import { DEFAULT_QUOTA_BYTES, SpaceMonitor, type SpaceMonitorOptions } from '../../storage/space-monitor.ts';
 import { DAMAGED_STORE } from '../../storage/store-name.ts';
+import { isDefragmentWaiting } from '../../store/integrity/defragment.ts';
 import { IntegrityMonitor, isDamaged } from '../../store/integrity/integrity-monitor.ts';
 import { LeaseKeeper } from '../../store/lease/lease-keeper.ts';
 import { writeLeaseMetrics } from '../../store/lease/metrics.ts';
@@ -55,6 +56,9 @@ import { StoreClient } from '../../store/store-client.ts';
 import { openStoreSession, type StoreSession } from '../../store/store-session.ts';
 import { writeCertificateMetrics } from './certificate-metrics.ts';
 import { MEMBER_OPTIONS, toSeconds } from './member-options.ts';
+
+/** A checkpoint's syncs delay those of the log, and a light load leaves little to replay. */
+const LIGHT_LOAD_CHECKPOINT_US = 5_000_000;
 
 export type MemberOptions = EmbeddedOptions &
   Placement &
@@ -384,7 +388,13 @@ function createStateMachine(
   const store = createStorage(location);
   const durable = new DurableKvStateMachine({ storage: store, onDamage: location.onDamage });
   const revision = (): number => durable.revision();
-  return { machine: durable, durable, revision, usage: () => store.usage(), close: () => store.close() };
+  // Defragmentation and the checksum backfill advance with each checkpoint.
+  const isAwaited = (): boolean => {
+    const { openStore } = durable;
+    return openStore !== null && (isDefragmentWaiting(openStore) || openStore.checksummedEngine.state !== 'complete');
+  };
+  const sizes = { checkpoints: { lightLoadCheckpointUs: LIGHT_LOAD_CHECKPOINT_US, isAwaited } };
+  return { machine: durable, durable, sizes, revision, usage: () => store.usage(), close: () => store.close() };
 }
 
 function toCorsRules({ cors, hostWhitelist }: MemberOptions): CorsRules {
