@@ -87,10 +87,10 @@ export class ClusterIdentity extends SerializableState {
   recover(directories: ReadonlyMap<number, number>): void {
     this.#persistedId = directories.get(CLUSTER_RECORD) ?? 0;
     // A bootstrap attempt is void if its first entry was lost.
-    const isVoid = this.#persistedId >= TENTATIVE && !this.isAwaitingJoin && !this.#isBootstrapped;
+    const isVoid = this.#persistedId >= TENTATIVE && !this.isAwaitingJoin && !this.#isBootstrapped();
     this.#clusterId = isVoid ? 0 : this.#persistedId % ID_RANGE;
     // A single-member cluster from an earlier release can still get an id, because no peer has its entries.
-    if (this.#clusterId === 0 && this.#isBootstrapped && this.#options.configuration().members.length === 1)
+    if (this.#clusterId === 0 && this.#isBootstrapped() && this.#options.configuration().members.length === 1)
       this.generateId();
     if (this.isAwaitingJoin) this.#startWaiting(0, 0);
   }
@@ -99,10 +99,10 @@ export class ClusterIdentity extends SerializableState {
    * Whether this member is waiting to be added. That happens if it tried to bootstrap a cluster that already exists.
    */
   get isAwaitingJoin(): boolean {
-    return this.#persistedId >= AWAITING_JOIN && !this.#isBootstrapped;
+    return this.#persistedId >= AWAITING_JOIN && !this.#isBootstrapped();
   }
 
-  get #isBootstrapped(): boolean {
+  #isBootstrapped(): boolean {
     return this.#options.bootstrapState() !== 'none';
   }
 
@@ -111,15 +111,15 @@ export class ClusterIdentity extends SerializableState {
    * final.
    */
   get advertisedId(): number {
-    if (!this.#isBootstrapped) return 0;
-    return this.#clusterId === 0 ? LEGACY_ID + TENTATIVE : this.#flaggedId;
+    if (!this.#isBootstrapped()) return 0;
+    return this.#clusterId === 0 ? LEGACY_ID + TENTATIVE : this.#flaggedId();
   }
 
-  get #flaggedId(): number {
-    return this.#isFinal ? this.#clusterId : this.#clusterId + TENTATIVE;
+  #flaggedId(): number {
+    return this.#isFinal() ? this.#clusterId : this.#clusterId + TENTATIVE;
   }
 
-  get #isFinal(): boolean {
+  #isFinal(): boolean {
     return (
       this.#clusterId !== 0 && (this.#persistedId === this.#clusterId || this.#options.bootstrapState() === 'committed')
     );
@@ -127,7 +127,7 @@ export class ClusterIdentity extends SerializableState {
 
   /** Generates the cluster id. The first leader must call this before it appends the initial configuration. */
   generateId(): void {
-    if (this.#isFinal) return;
+    if (this.#isFinal()) return;
     const checksum = memberListChecksum(this.#options.configuration().members.map(({ id }) => id));
     this.#clusterId =
       (checksum % (ID_RANGE / DIRECTORY_RANGE)) * DIRECTORY_RANGE + (this.#options.directory % DIRECTORY_RANGE);
@@ -150,7 +150,7 @@ export class ClusterIdentity extends SerializableState {
    * about to.
    */
   adoptLeaderId(senderCluster: number | undefined): void {
-    if (senderCluster !== undefined && !this.#isFinal) this.#clusterId = senderCluster % ID_RANGE;
+    if (senderCluster !== undefined && !this.#isFinal()) this.#clusterId = senderCluster % ID_RANGE;
   }
 
   /** Must be called when a leader sends its snapshot. */
@@ -165,7 +165,7 @@ export class ClusterIdentity extends SerializableState {
    * cluster id.
    */
   persistId(): void {
-    if (this.#clusterId !== 0 && this.#flaggedId !== this.#persistedId) this.#write(this.#flaggedId);
+    if (this.#clusterId !== 0 && this.#flaggedId() !== this.#persistedId) this.#write(this.#flaggedId());
   }
 
   #write(clusterId: number): void {
@@ -180,7 +180,7 @@ export class ClusterIdentity extends SerializableState {
    */
   acceptsMessage(from: number, senderCluster: number | undefined, isFromLeader: boolean): boolean {
     if (senderCluster !== undefined && senderCluster % ID_RANGE === (this.#clusterId || LEGACY_ID)) return true;
-    if (!this.#isBootstrapped) return senderCluster === undefined || this.#clusterId === 0 || !isFromLeader;
+    if (!this.#isBootstrapped()) return senderCluster === undefined || this.#clusterId === 0 || !isFromLeader;
     const isMember = findConfiguredMember(this.#options.configuration(), from) !== undefined;
     if (senderCluster === undefined) return isMember || !isFromLeader;
     if (!isMember) return false;
@@ -188,13 +188,13 @@ export class ClusterIdentity extends SerializableState {
     if (this.#clusterId === 0) return true;
     // Members that bootstrap from the same list must accept each other's messages, so that one of them can win.
     const haveSameList = checksumBits(senderCluster) === checksumBits(this.#clusterId);
-    return haveSameList && (!this.#isFinal || (!isFromLeader && senderCluster >= TENTATIVE));
+    return haveSameList && (!this.#isFinal() || (!isFromLeader && senderCluster >= TENTATIVE));
   }
 
   /** Replies to a process that belongs to another cluster or has not yet been added to this cluster. */
   reject(from: number, directory: number, senderCluster: number | undefined): void {
     // During bootstrap the membership is not final. Earlier releases would not understand the reply.
-    if (!this.#isFinal || senderCluster === undefined) return;
+    if (!this.#isFinal() || senderCluster === undefined) return;
     if (areDifferentClusters(senderCluster, this.#clusterId)) this.#warnOnce(from);
     const configuration = this.#options.configuration();
     const member = findConfiguredMember(configuration, from);
@@ -204,7 +204,7 @@ export class ClusterIdentity extends SerializableState {
 
   onNotAMember(from: number, { directory, number }: NotAMemberMessage, senderCluster: number | undefined): void {
     if (directory !== this.#options.directory || senderCluster === undefined) return;
-    const isBootstrapping = !this.#isBootstrapped && this.#options.isInitialPeer(from);
+    const isBootstrapping = !this.#isBootstrapped() && this.#options.isInitialPeer(from);
     if (isBootstrapping && this.#options.isBlank()) {
       this.#clusterId = senderCluster % ID_RANGE;
       this.#write(this.#clusterId + AWAITING_JOIN);

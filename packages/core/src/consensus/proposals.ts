@@ -90,16 +90,16 @@ export class Proposals extends SerializableState {
     const dueProposals: PendingProposal[] = [];
     for (const pending of this.#pending.values()) if (pending.nextSendUs <= nowUs) dueProposals.push(pending);
     if (dueProposals.length === 0) return;
-    const acknowledgedThrough = this.#acknowledgedThrough;
+    const acknowledgedThrough = this.#acknowledgedThrough();
     const toProposal = ({ sequence, command }: PendingProposal): Proposal => {
       const origin: Origin = { member, boot, sequence, acknowledgedThrough };
       return { origin, command };
     };
     if (append === null) {
-      let availableBytes = MAX_IN_FLIGHT_BYTES - this.#inFlightBytes;
+      let availableBytes = MAX_IN_FLIGHT_BYTES - this.#inFlightBytes();
       const firstOverLimit = dueProposals.findIndex(({ command }) => (availableBytes -= command.length) < 0);
       // A command above the limit is sent alone.
-      const isSentAlone = firstOverLimit === 0 && this.#inFlightBytes === 0;
+      const isSentAlone = firstOverLimit === 0 && this.#inFlightBytes() === 0;
       if (firstOverLimit !== -1) dueProposals.length = isSentAlone ? 1 : firstOverLimit;
       for (const proposals of splitIntoMessages(dueProposals.map(toProposal)))
         this.#context.send(leader, { type: 'forward', proposals });
@@ -114,7 +114,7 @@ export class Proposals extends SerializableState {
   }
 
   /** Total size of the forwarded commands that are still in flight. */
-  get #inFlightBytes(): number {
+  #inFlightBytes(): number {
     let bytes = 0;
     for (const { wasSent, nextSendUs, command } of this.#pending.values())
       if (wasSent && nextSendUs > this.#context.nowUs) bytes += command.length;
@@ -127,7 +127,7 @@ export class Proposals extends SerializableState {
   }
 
   /** The sequence number up to which all proposals have a final outcome. */
-  get #acknowledgedThrough(): number {
+  #acknowledgedThrough(): number {
     for (const sequence of this.#pending.keys()) return sequence - 1;
     return this.#highestSequence;
   }
@@ -202,7 +202,7 @@ export class Proposals extends SerializableState {
   deadlineUs(canForward: boolean): number {
     let deadline = Number.POSITIVE_INFINITY;
     // Proposals held back by the in-flight limit are sent when an earlier one commits, not by a timer.
-    const isThrottled = canForward && this.#pendingBytes > MAX_IN_FLIGHT_BYTES && this.#inFlightBytes > 0;
+    const isThrottled = canForward && this.#pendingBytes > MAX_IN_FLIGHT_BYTES && this.#inFlightBytes() > 0;
     for (const pending of this.#pending.values()) {
       const needsSendTimer = canForward && !(isThrottled && pending.nextSendUs <= this.#context.nowUs);
       deadline = Math.min(deadline, pending.deadlineUs, needsSendTimer ? pending.nextSendUs : deadline);

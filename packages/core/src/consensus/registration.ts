@@ -88,11 +88,11 @@ export class Registration<Message extends { readonly type: string }> extends Ser
    * replied.
    */
   sendRegisterRequests(): void {
-    for (const peer of this.#pendingPeers) this.#context.send(peer, { type: 'register' });
+    for (const peer of this.#pendingPeers()) this.#context.send(peer, { type: 'register' });
     this.#maybePersistRegistered();
   }
 
-  get #pendingPeers(): readonly number[] {
+  #pendingPeers(): readonly number[] {
     return this.#options.initialPeers().filter((peer) => !this.#ackedPeers.has(peer));
   }
 
@@ -101,13 +101,13 @@ export class Registration<Message extends { readonly type: string }> extends Ser
     const { nowUs, timing } = this.#context;
     if (this.#quorumReachedUs === 0) this.#quorumReachedUs = nowUs;
     const isInGracePeriod = nowUs < this.#quorumReachedUs + GRACE_ELECTION_TIMEOUTS * timing.electionTimeoutUs;
-    if (this.#pendingPeers.some((peer) => isInGracePeriod || this.#options.isConnectedTo(peer))) return;
+    if (this.#pendingPeers().some((peer) => isInGracePeriod || this.#options.isConnectedTo(peer))) return;
     this.#registeredWriteSeq = this.#context.persist({ type: 'registered' });
   }
 
   /** Whether some peer has not answered yet, or this member has not recorded its own registration. */
   get isInProgress(): boolean {
-    return !this.isRegistered || this.#pendingPeers.length > 0;
+    return !this.isRegistered || this.#pendingPeers().length > 0;
   }
 
   /**

@@ -104,7 +104,7 @@ export class StateKeeper extends SerializableState {
 
   /** Whether a checkpoint or a snapshot is waiting for disk space, so that another member would be a better leader. */
   get lacksSpace(): boolean {
-    return this.#checkpoints?.isDiskFull === true || this.#backoffs.own.shouldTransferLeadership(this.#nowUs);
+    return this.#checkpoints?.isDiskFull === true || this.#backoffs.own.shouldTransferLeadership(this.#nowUs());
   }
 
   /** The time at which `maybeSnapshot` must next be called. */
@@ -112,7 +112,7 @@ export class StateKeeper extends SerializableState {
     return this.#checkpoints === null || this.isRepairing ? Number.POSITIVE_INFINITY : this.#checkpoints.dueUs;
   }
 
-  get #nowUs(): number {
+  #nowUs(): number {
     return this.#options.world.clock.monotonicUs();
   }
 
@@ -169,7 +169,7 @@ export class StateKeeper extends SerializableState {
     this.#report({ type: 'damageFound', code: damage.code, message: damage.message, repairs: willRepair });
     if (!willRepair) throw unrepairableError(damage);
     const minIndex = this.#repairRules.minIndex(log?.snapshotIndex ?? this.snapshotIndex, stateMachine.appliedIndex());
-    this.#repair.begin(this.#nowUs, minIndex, damage.code, memberCount === 0 && this.#options.isListedAlone === true);
+    this.#repair.begin(this.#nowUs(), minIndex, damage.code, memberCount === 0 && this.#options.isListedAlone === true);
     this.#snapshots.onDamage(durable === undefined && log !== null ? log.snapshotFile : null);
     this.#checkpoints?.maybeQuarantine();
     if (log !== null)
@@ -193,8 +193,8 @@ export class StateKeeper extends SerializableState {
       return;
     }
     if (!this.#repair.isQuarantined) this.#checkpoints?.maybeQuarantine();
-    if (this.#snapshots.isBusy) this.#repair.onProgress(this.#nowUs);
-    this.#repair.checkDeadline(this.#nowUs, this.#driver.status().leader !== 0);
+    if (this.#snapshots.isBusy) this.#repair.onProgress(this.#nowUs());
+    this.#repair.checkDeadline(this.#nowUs(), this.#driver.status().leader !== 0);
   }
 
   // ── driver events ─────────────────────────────────────────────────────────────────────────────────────────
@@ -207,7 +207,7 @@ export class StateKeeper extends SerializableState {
   /** Returns false if the token belongs to another component. */
   onDisk(token: number, result: DiskResult): boolean {
     const wasRetrying = this.#checkpoints?.isRetrying === true;
-    const checkpoint = this.#checkpoints?.onDisk(this.#nowUs, token, result) ?? null;
+    const checkpoint = this.#checkpoints?.onDisk(this.#nowUs(), token, result) ?? null;
     if (checkpoint !== null) {
       if (result.type === 'error' && !wasRetrying)
         this.#warnOfRetry(classifySystemError(result.code, 'write'), `The store cannot be written: ${result.message}`);
@@ -228,9 +228,9 @@ export class StateKeeper extends SerializableState {
         return this.#snapshots.closePeerReads(effect.to);
       case 'storeSnapshot':
         this.#report({ type: 'chunkReceived', index: effect.index, bytes: effect.data.length });
-        this.#repair.onProgress(this.#nowUs);
+        this.#repair.onProgress(this.#nowUs());
         // The leader retransmits a dropped chunk after an election timeout.
-        if (this.#backoffs.peer.isWaiting(this.#nowUs)) return;
+        if (this.#backoffs.peer.isWaiting(this.#nowUs())) return;
         return this.#onChunkStored(this.#snapshots.storeChunk(effect));
       case 'installSnapshot':
         this.#snapshots.install();
@@ -248,7 +248,7 @@ export class StateKeeper extends SerializableState {
     const { minIndex = 0 } = request;
     if (this.isRepairing || this.#options.stateMachine.appliedIndex() < minIndex) return;
     if (this.#checkpoints === null && this.#snapshots.newestIndex < minIndex) return this.scheduleSnapshot();
-    if (this.#checkpoints !== null && request.index === 0 && this.#backoffs.own.isWaiting(this.#nowUs)) return;
+    if (this.#checkpoints !== null && request.index === 0 && this.#backoffs.own.isWaiting(this.#nowUs())) return;
     const minUsefulIndex = Math.max(this.#driver.status().firstIndex - 1, minIndex);
     this.#runOrAbandonSnapshot(() => this.#snapshots.read(request, minUsefulIndex, () => this.openSnapshot()));
   }
@@ -278,7 +278,7 @@ export class StateKeeper extends SerializableState {
     const appliedIndex = this.#options.stateMachine.appliedIndex();
     const isDue = this.#retention.isSnapshotDue(this.snapshotIndex, appliedIndex, this.#snapshots.newestSizeBytes);
     if (!isDue || this.isTakingSnapshot || this.#options.stateMachine.maySnapshot === false) return;
-    if (this.#backoffs.own.isWaiting(this.#nowUs)) return;
+    if (this.#backoffs.own.isWaiting(this.#nowUs())) return;
     this.snapshotIndex = appliedIndex;
     this.#runOrAbandonSnapshot(() => this.#snapshots.write(this.openSnapshot(true)));
   }
@@ -326,7 +326,7 @@ export class StateKeeper extends SerializableState {
       case 'staged':
         return this.#maybeRecordCheckpoint();
       case 'stagingFailed':
-        this.#backoffs.peer.onFailure(this.#nowUs);
+        this.#backoffs.peer.onFailure(this.#nowUs());
         this.#snapshots.removeIncoming();
         return this.#onChunkStored(emptyProgress(progress.snapshot));
       default:
@@ -360,7 +360,7 @@ export class StateKeeper extends SerializableState {
       case 'loadedAtStartup':
         return this.#start();
       case 'noSpace':
-        this.#backoffs[progress.origin].onFailure(this.#nowUs);
+        this.#backoffs[progress.origin].onFailure(this.#nowUs());
         this.#warnOfRetry('noSpace', `A snapshot does not fit on the disk: ${progress.message}`);
         return progress.origin === 'own' ? this.#abandonOwnSnapshot() : this.#snapshots.removeIncoming();
       case 'written':

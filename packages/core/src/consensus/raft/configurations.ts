@@ -24,14 +24,14 @@ export class Configurations extends SerializableState {
   }
 
   get latest(): Configuration {
-    return this.#latestEntry.configuration;
+    return this.#latestEntry().configuration;
   }
 
   get latestIndex(): number {
-    return this.#latestEntry.index;
+    return this.#latestEntry().index;
   }
 
-  get #latestEntry(): ConfigurationEntry {
+  #latestEntry(): ConfigurationEntry {
     return defined(this.#entries.at(-1), 'there is always a configuration');
   }
 

@@ -280,12 +280,12 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
    * Whether this member is joining with an empty log. It may be an initial member that lost its disk and forgot its
    * votes, so it does not vote until it has learned the membership from the log (zoo rule R26).
    */
-  get #isEmptyJoiner(): boolean {
+  #isEmptyJoiner(): boolean {
     return this.#membership.isJoining && this.#log.lastIndex === 0;
   }
 
   #onMessage(from: number, message: PeerMessage, cluster: number | undefined): void {
-    if (message.type === 'requestVote' && this.#isEmptyJoiner) return;
+    if (message.type === 'requestVote' && this.#isEmptyJoiner()) return;
     if ('term' in message && !this.#election.observeTerm(from, message)) return;
     switch (message.type) {
       case 'requestVote':

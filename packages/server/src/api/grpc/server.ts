@@ -144,7 +144,7 @@ class Call implements StreamReader {
     this.#onBug = onBug;
   }
 
-  get #path(): string {
+  #path(): string {
     return String(this.#stream.headers[':path']);
   }
 
@@ -191,7 +191,7 @@ class Call implements StreamReader {
       expiredCalls.add(this);
       if (expiredCalls.size === 1) setImmediate(endExpiredCalls);
     };
-    this.#deadlineTimer = setTimeout(onDeadline, serverTimeoutMs(this.#path, timeoutMs));
+    this.#deadlineTimer = setTimeout(onDeadline, serverTimeoutMs(this.#path(), timeoutMs));
   }
 
   /** Ends the call because its deadline has passed. */
@@ -221,7 +221,7 @@ class Call implements StreamReader {
         this.fail(error);
       }
     };
-    const entry: BacklogEntry = { path: this.#path, start, bytes: 0 };
+    const entry: BacklogEntry = { path: this.#path(), start, bytes: 0 };
     this.#onStreamClosed = () => backlog.leave(entry);
     this.#onMessage = (message) => {
       if (request !== null) throw new GrpcError(GrpcCode.internal, 'grpc: a unary call carries one message');
@@ -282,7 +282,7 @@ class Call implements StreamReader {
   /** Ends the call with the error's status. Does nothing if the call has already ended. */
   fail(error: unknown): void {
     if (this.#isSettled) return;
-    const knownStatus = toFinalStatus(this.#path, error);
+    const knownStatus = toFinalStatus(this.#path(), error);
     const status = knownStatus ?? new GrpcError(GrpcCode.internal, 'internal error', { cause: error });
     this.#settle(status.code);
     const trailers = {

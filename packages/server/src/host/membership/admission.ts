@@ -161,7 +161,7 @@ export class Admission implements RulesPeers {
         for (const peer of transport.reachable()) this.#greet(peer);
       },
       send: (to, frame, channel) => {
-        if (this.#clusterId !== this.#lastGreetedClusterId) this.#greetAgain(transport);
+        if (this.#clusterId() !== this.#lastGreetedClusterId) this.#greetAgain(transport);
         if (this.#isAdmitted(to)) transport.send(to, frame, channel);
       },
       probe: async (address, timeoutMs) => {
@@ -200,7 +200,7 @@ export class Admission implements RulesPeers {
     return this.#peers.get(peer)?.greeting ?? null;
   }
 
-  get #clusterId(): number {
+  #clusterId(): number {
     return this.#options.getClusterId?.() ?? 0;
   }
 
@@ -218,7 +218,7 @@ export class Admission implements RulesPeers {
 
   /** Greets all peers again, with this member's current cluster id. */
   #greetAgain(transport: Transport): void {
-    this.#lastGreetedClusterId = this.#clusterId;
+    this.#lastGreetedClusterId = this.#clusterId();
     for (const peer of transport.reachable()) this.#greet(peer);
   }
 
@@ -279,7 +279,7 @@ export class Admission implements RulesPeers {
     const { skipEntries = [] } = this.#options;
     writer.varint(skipEntries.length);
     for (const index of skipEntries) writer.varint(index);
-    writer.varint(this.#clusterId);
+    writer.varint(this.#clusterId());
     writer.varint(this.#incarnation);
     writer.varint(this.#ownReplacement?.newDirectoryId ?? 0);
     writer.bool(notice !== undefined);
@@ -354,7 +354,7 @@ export class Admission implements RulesPeers {
    */
   #isAdmitted(id: number, isInbound = false): boolean {
     const peer = this.#getPeer(id);
-    if (this.#cachedRejection(peer) !== null || this.#mustStaySilent) return false;
+    if (this.#cachedRejection(peer) !== null || this.#mustStaySilent()) return false;
     if (peer.greeting === null) {
       if (peer.isJoining && this.#versions.agreed === this.#versions.first) return true;
       if (isInbound || this.#transport?.reachable().includes(id) === true) this.#requestGreeting(id, peer);
@@ -372,9 +372,9 @@ export class Admission implements RulesPeers {
    * if a peer belongs to another cluster, or has not reported its cluster yet. The wait for peers that are down is
    * limited to a short grace period.
    */
-  get #mustStaySilent(): boolean {
+  #mustStaySilent(): boolean {
     const { consensus, members = [], self, timing } = this.#options;
-    if (!protocolOf(consensus).signs || this.#clusterId !== 0) return false;
+    if (!protocolOf(consensus).signs || this.#clusterId() !== 0) return false;
     const ownClusterId = fixedClusterId(members.map(({ id }) => id));
     const others = members.filter(({ id }) => id !== self?.id);
     const foreignMember = others.find(({ id }) =>
@@ -459,7 +459,7 @@ export class Admission implements RulesPeers {
     id: number,
     { state, supportedVersion, skipEntries, clusterId = 0 }: Greeting,
   ): HandshakeRejection | null {
-    if (areDifferentClusters(clusterId, this.#clusterId))
+    if (areDifferentClusters(clusterId, this.#clusterId()))
       return { code: 'WrongCluster', message: describeOtherCluster(id) };
     const { agreed } = this.#versions;
     if (supportedVersion < agreed) {

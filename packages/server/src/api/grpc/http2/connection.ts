@@ -160,7 +160,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       return this.#failConnection(error);
     }
     if (this.#hasWindowGrown) this.#onInitialWindowGrown();
-    if (this.#sliceUsedMs < TIME_SLICE_MS && this.#unsentBytes <= MAX_UNSENT_BYTES) return;
+    if (this.#sliceUsedMs < TIME_SLICE_MS && this.#unsentBytes() <= MAX_UNSENT_BYTES) return;
     this.#isPaused = true;
     this.socket.pause();
     if (offset < chunk.length) this.socket.unshift(chunk.subarray(offset));
@@ -170,12 +170,12 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   /** Resumes reading, unless too much output is still unsent. */
   #resumeReading(): void {
     this.#sliceUsedMs = 0;
-    if (!this.#isPaused || this.#unsentBytes > MAX_UNSENT_BYTES) return;
+    if (!this.#isPaused || this.#unsentBytes() > MAX_UNSENT_BYTES) return;
     this.#isPaused = false;
     this.socket.resume();
   }
 
-  get #unsentBytes(): number {
+  #unsentBytes(): number {
     return this.#outgoingBytes + this.socket.writableLength;
   }
 
