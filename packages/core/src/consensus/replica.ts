@@ -309,7 +309,7 @@ export interface ReplicaStatus {
   readonly commitIndex: number;
   readonly lastIndex: number;
   /** Term of the last entry. Only Raft reports it. */
-  readonly lastTerm?: number;
+  readonly lastTerm?: number | undefined;
   readonly firstIndex: number;
   /** The newest configuration that this member knows, committed or not. A change creates a new object. */
   readonly configuration: Configuration;
@@ -323,7 +323,7 @@ export interface ReplicaStatus {
    * The cluster ID that this member sends in its frames (`cluster-identity.ts`). 0 if it has none yet, undefined if its
    * protocol needs none.
    */
-  readonly cluster?: number;
+  readonly cluster?: number | undefined;
 }
 
 export interface Replica<Message> {

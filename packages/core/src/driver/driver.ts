@@ -209,8 +209,20 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
   }
 
   status(): DriverStatus {
+    const replica = this.#replica.status();
+    // Every turn calls this, so the fields are listed instead of spread.
     return {
-      ...this.#replica.status(),
+      role: replica.role,
+      term: replica.term,
+      leader: replica.leader,
+      commitIndex: replica.commitIndex,
+      lastIndex: replica.lastIndex,
+      lastTerm: replica.lastTerm,
+      firstIndex: replica.firstIndex,
+      registered: replica.registered,
+      cluster: replica.cluster,
+      configuration: replica.configuration,
+      configurationIndex: replica.configurationIndex,
       phase: this.#phase,
       appliedIndex: this.#options.stateMachine.appliedIndex(),
       storeIsFull: this.#stateKeeper.checkpoints?.isDiskFull ?? false,
@@ -219,7 +231,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
       isLogSuspect: this.#log.isSuspect,
       snapshotIndex: this.#stateKeeper.snapshotIndex,
       isTakingSnapshot: this.#stateKeeper.isTakingSnapshot,
-    };
+    } satisfies Record<keyof DriverStatus, unknown>;
   }
 
   // ── one iteration ──────────────────────────────────────────────────────────────────────────────────────────
