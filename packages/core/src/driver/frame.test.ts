@@ -49,3 +49,10 @@ it('FrameReader reassembles a large frame that arrives in chunks', () => {
   }
   expect(results).toEqual([{ type: 'frame', channel: 3, payload }]);
 });
+
+it('small frames share buffers, and later frames leave earlier ones intact', () => {
+  const payloads = Array.from({ length: 400 }, (_, i) => new Uint8Array(i % 200).fill(i));
+  const frames = payloads.flatMap((payload) => toFrameBuffers(1, payload));
+  expect(new Set(frames.map(({ buffer }) => buffer)).size).toBeLessThan(10);
+  expect(frames.map(String)).toEqual(payloads.map((payload) => String(wrapFrame(1, payload))));
+});

@@ -6,7 +6,7 @@
  *   {u32 length, u32 crc32c, u8 channel, payload}, little-endian. Length and checksum cover channel and payload.
  */
 import { assert } from '../base/assert.ts';
-import { ByteReader, ByteWriter } from '../base/bytes.ts';
+import { ByteReader, ByteWriter, encodeShortLived, encodeToBytes } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import type { Codec } from '../consensus/replica.ts';
 
@@ -71,10 +71,10 @@ export type ReadResult =
   | { readonly type: 'fault'; readonly fault: FrameFault };
 
 export function wrapFrame(channel: number, payload: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(HEADER_BYTES + 1 + payload.length);
-  writeHeader(bytes, channel, payload);
-  bytes.set(payload, HEADER_BYTES + 1);
-  return bytes;
+  return encodeToBytes((writer) => {
+    writeHeader(writer, channel, payload);
+    writer.raw(payload);
+  });
 }
 
 /** Payloads of at least this size are sent without copying. For smaller ones, a copy is cheaper than a second write. */
@@ -99,20 +99,25 @@ export function toFrameBuffers(channel: number, payload: Uint8Array): readonly U
   return lastWrapped.buffers;
 }
 
+/** Sent frames share a slab, which is never reused. Received frames do not, because the log retains their entries. */
 function buildFrameBuffers(channel: number, payload: Uint8Array): readonly Uint8Array[] {
-  if (payload.length < ZERO_COPY_MIN_BYTES) return [wrapFrame(channel, payload)];
-  const header = new Uint8Array(HEADER_BYTES + 1);
-  writeHeader(header, channel, payload);
-  return [header, payload];
+  const isCopied = payload.length < ZERO_COPY_MIN_BYTES;
+  const bytes = encodeShortLived((writer) => {
+    writeHeader(writer, channel, payload);
+    if (isCopied) writer.raw(payload);
+  });
+  return isCopied ? [bytes] : [bytes, payload];
 }
 
-function writeHeader(bytes: Uint8Array, channel: number, payload: Uint8Array): void {
+const channelByte = new Uint8Array(1);
+
+function writeHeader(writer: ByteWriter, channel: number, payload: Uint8Array): void {
   assert(channel >= 0 && channel <= 0xff, 'a channel is a byte');
   assert(payload.length < MAX_FRAME_BYTES, 'a frame fits its limit');
-  bytes[HEADER_BYTES] = channel;
-  const view = new DataView(bytes.buffer, bytes.byteOffset);
-  view.setUint32(0, 1 + payload.length, true);
-  view.setUint32(4, crc32c(payload, 0, payload.length, crc32c(bytes, HEADER_BYTES, HEADER_BYTES + 1)), true);
+  channelByte[0] = channel;
+  writer.u32(1 + payload.length);
+  writer.u32(crc32c(payload, 0, payload.length, crc32c(channelByte)));
+  writer.u8(channel);
 }
 
 /** Splits a byte stream into frames. It returns no more frames after a malformed one. */
