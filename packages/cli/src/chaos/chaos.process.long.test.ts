@@ -107,7 +107,6 @@ test('a wipe together with a torn log is resolved with --trust-log', async () =>
   const script = [
     { type: 'crash', member: 1, power: false },
     { type: 'wipe', member: 2 },
-    { type: 'heal', all: true },
   ].map((fault, i) => ({ atUs: (1 + 2 * i) * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ script }));
   let isMarked = false;
