@@ -206,7 +206,11 @@ export function formatReconnect(reports: readonly ReconnectReport[]): string {
 
 export function formatReconnectTable(reports: readonly ReconnectReport[]): string {
   return formatTimesTable(
-    reports.map(({ store, cutS, outagesMs }) => [`${store === 'polder' ? 'Polder' : store}, ${cutS} s`, outagesMs]),
+    reports.map(({ store, cutS, outagesMs }) => [
+      `${store === 'polder' ? 'Polder' : store}, ${cutS} s`,
+      outagesMs,
+      reports.find((other) => other.store === 'etcd' && other.cutS === cutS)?.outagesMs,
+    ]),
   );
 }
 
