@@ -105,7 +105,7 @@ export interface Lesson extends BaseLesson<Step> {
   readonly setup: Setup;
   /** Whether clients are drawn beside the replicas. Set in each lesson that mentions clients. */
   readonly hasClients?: true;
-  /** Whether the picture shows Raft terms. Set in each lesson that mentions terms. */
+  /** Whether the picture shows Raft terms or Paxos ballots. Set in each lesson that mentions them. */
   readonly showsTerms?: true;
 }
 
@@ -131,7 +131,7 @@ export interface AnyPictureLesson extends BaseLesson<BaseStep<unknown, never>> {
 
 export type AnyLesson = Lesson | AnyPictureLesson;
 
-/** Returns a lesson's name and its technical term, such as "A liar: PBFT". */
+/** Returns a lesson's name and its technical term, such as "Byzantine faults: PBFT". */
 export function lessonTitle({ name, technicalTerm }: AnyLesson): string {
   return `${name}: ${technicalTerm}`;
 }

@@ -44,8 +44,8 @@ const callTimes = ({ calls }: Track): string => [...new Set(calls.map(({ fromMs 
 
 export const backoff: PictureLesson<'calls'> = {
   id: 'backoff',
-  name: 'In step',
-  technicalTerm: 'back-off and jitter',
+  name: 'Backoff and jitter',
+  technicalTerm: 'the thundering herd',
   guidingQuestion: 'When should a client try again?',
   source: {
     paper: 'Beyer and others, “Site Reliability Engineering” (2016)',

@@ -29,8 +29,8 @@ const openDurations = (frames: ShownFrames<Frame>): number[] =>
 
 export const breaker: PictureLesson<'calls'> = {
   id: 'breaker',
-  name: 'A pause',
-  technicalTerm: 'circuit breakers',
+  name: 'Circuit breakers',
+  technicalTerm: 'failing fast',
   guidingQuestion: 'How does a caller learn that a service is back?',
   source: {
     paper: 'Nygard, “Release It!” (second edition, 2018)',

@@ -28,8 +28,8 @@ const paymentsContinue = (frames: ShownFrames<Frame>): boolean =>
 
 export const bulkheads: PictureLesson<'calls'> = {
   id: 'bulkheads',
-  name: 'One slow service',
-  technicalTerm: 'bulkheads',
+  name: 'Bulkheads',
+  technicalTerm: 'isolating a slow service',
   guidingQuestion: 'Why does a small failure stop everything?',
   source: {
     paper: 'Nygard, “Release It!” (second edition, 2018)',

@@ -30,7 +30,7 @@ const doesOrderPrecedeCustomer = (frames: ShownFrames<Frame>): boolean =>
 
 export const causality: PictureLesson<'clocks'> = {
   id: 'causality',
-  name: 'Cause and effect',
+  name: 'Causality',
   technicalTerm: 'causal history',
   guidingQuestion: 'How can an order arrive before its customer?',
   source: {

@@ -46,8 +46,8 @@ function commitsWhileIsolated({ end }: ShownFrames<Frame>, run: number, calls?: 
 
 export const chaos: PictureLesson<'seeds'> = {
   id: 'chaos',
-  name: 'Break things',
-  technicalTerm: 'chaos tests and seeds',
+  name: 'Chaos testing',
+  technicalTerm: 'fault injection and seeds',
   guidingQuestion: 'How do you find a bug that needs bad luck?',
   source: {
     paper: 'Zhou and others, “FoundationDB: A Distributed Unbundled Transactional Key Value Store” (2021)',

@@ -62,8 +62,8 @@ const areBothWritesKept: Check = ({ end }) => [C, D].every((id) => logText(end, 
 /** The lesson says "saved" for committed. It draws a log entry as a box: hollow until committed, and then solid. */
 export const figure8: Lesson = {
   id: 'figure8',
-  name: 'An old write',
-  technicalTerm: 'Raft’s commit rule',
+  name: 'Raft’s commit rule',
+  technicalTerm: 'entries of earlier terms',
   guidingQuestion: 'When is an earlier leader’s write safe?',
   source: { paper: RAFT_PAPER, section: '§5.4.2 and Figure 8', file: 'packages/core/src/consensus/raft/rules.ts' },
   setup: SETUP,

@@ -69,7 +69,7 @@ const whoSavesOptions = (whyNot: { left?: string; right?: string; both?: string 
 
 export const membership: Lesson = {
   id: 'membership',
-  name: 'New members',
+  name: 'Membership changes',
   technicalTerm: 'joint consensus',
   guidingQuestion: 'How are replicas added and replaced?',
   source: { paper: RAFT_PAPER, section: '§6', file: 'packages/core/src/consensus/raft/membership.ts' },

@@ -21,8 +21,8 @@ const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
 export const partition: Lesson = {
   id: 'partition',
-  name: 'A cut network',
-  technicalTerm: 'partitions and CAP',
+  name: 'Network partitions',
+  technicalTerm: 'the CAP theorem',
   guidingQuestion: 'What can clients do on either side?',
   source: {
     paper:

@@ -34,9 +34,9 @@ export const paxos: Lesson = {
     {
       name: 'Promises',
       introCues: [untilAllFollow, wait(30)],
-      caption: say`This cluster runs Paxos. ${C} leads, because a majority promised to follow its ballot number, shown here as “term”.`,
+      caption: say`This cluster runs Paxos. ${C} leads, because a majority promised to follow its number, which is called a ballot.`,
       question: {
-        prompt: 'C stops. Which number does the next leader take?',
+        prompt: 'C stops. Which ballot does the next leader take?',
         options: [
           [
             'The same',
@@ -57,7 +57,7 @@ export const paxos: Lesson = {
         ],
       },
       answerCues: [stop(C), untilAnyElected, untilAllFollow, wait(20)],
-      explanation: say`${A} asks for promises with a higher number. A replica that promises ignores all lower numbers from then on.`,
+      explanation: say`${A} asks for promises with a higher ballot. A replica that promises ignores all lower ballots from then on.`,
       claims: {
         'C leads at first': ({ start: before }) => leadersWithQuorum(before).join() === '3',
         'A leads': ({ end }) => leadersWithQuorum(end).join() === '1',
@@ -104,16 +104,16 @@ export const paxos: Lesson = {
       },
     },
     {
-      name: 'The old number',
+      name: 'The old ballot',
       introCues: [start(A), wait(2)],
-      caption: say`${A} returns. It led once, with a lower number.`,
+      caption: say`${A} returns. It led once, with a lower ballot.`,
       question: {
         prompt: 'Does it lead again?',
         options: [
           [
             'Yes, the others know it',
             ({ end }) => leadersWithQuorum(end).join() === '1',
-            'They know it by its old number, which they have promised to ignore.',
+            'They know it by its old ballot, which they have promised to ignore.',
           ],
           [
             'No, it follows',
@@ -122,12 +122,12 @@ export const paxos: Lesson = {
           [
             'Two lead for a while',
             ({ end }) => end.members.filter(({ role }) => role === 'leader').length === 2,
-            'A replica always starts as a follower, and soon hears the higher number.',
+            'A replica always starts as a follower, and soon hears the higher ballot.',
           ],
         ],
       },
       answerCues: [until('A follows', (scene) => leadersWithQuorum(scene).includes(member(scene, A).leader)), wait(45)],
-      explanation: say`A majority has promised to ignore lower numbers. So an old leader cannot finish anything, and two leaders cannot contradict each other.`,
+      explanation: say`A majority has promised to ignore lower ballots. So an old leader cannot finish anything, and two leaders cannot contradict each other.`,
       claims: {
         'A had a lower number': ({ start: before }) =>
           leadersWithQuorum(before).some((id) => member(before, id).term > member(before, A).term),
@@ -135,8 +135,8 @@ export const paxos: Lesson = {
     },
   ],
   takeaways: [
-    'To lead, a replica needs promises from a majority, for a number higher than any used before.',
+    'To lead, a replica needs promises from a majority, for a ballot higher than any used before.',
     'A promise says what was accepted before. The new leader finishes that first.',
-    'Lower numbers are ignored, so old leaders do no harm.',
+    'Lower ballots are ignored, so old leaders do no harm.',
   ],
 };

@@ -66,7 +66,7 @@ function acceptedAtUs({ history }: Recording, { start, end }: Observation): numb
 
 export const pbft: Lesson = {
   id: 'pbft',
-  name: 'A liar',
+  name: 'Byzantine faults',
   technicalTerm: 'PBFT',
   guidingQuestion: 'How many replicas does it take if one of them lies?',
   source: {
@@ -132,7 +132,7 @@ export const pbft: Lesson = {
         ],
       },
       answerCues: [wait(30)],
-      explanation: say`They tell each other what they have heard. Even with ${A}, only two say x = 1, and saving needs three.`,
+      explanation: say`In the prepare phase, they tell each other what they have heard. Even with ${A}, only two say x = 1, and the commit phase needs three.`,
       claims: {
         'B, C and D have heard of different writes': ({ end }) =>
           [B, C, D].map((id) => logText(end, id)).join() === 'x=1,x=2,x=3',
@@ -163,7 +163,7 @@ export const pbft: Lesson = {
         until('all writes are saved', (scene) => [1, 2, 3].every((value) => isSaved(scene, value))),
         wait(45),
       ],
-      explanation: say`A leader that gets nothing done is replaced, whether it lies or has stopped. ${B} puts all three writes in one order.`,
+      explanation: say`A view change replaces a leader that gets nothing done. ${B} puts the writes in one order, and each passes prepare and commit.`,
       claims: {
         'B leads': ({ end }) => leadersWithQuorum(end).join() === '2',
         'all replicas have the three writes in the same order': ({ end }) =>
@@ -230,7 +230,7 @@ export const pbft: Lesson = {
   ],
   takeaways: [
     'Tolerating one liar takes four replicas, and two liars take seven: three for each liar, and one more.',
-    'Any two groups of three share an honest replica, which never agrees with two different writes.',
+    'Prepare and commit each need three replicas. Any two such groups share an honest one, which never agrees with two different writes.',
     'A client needs two matching replies if one replica can lie, and three if two can.',
   ],
 };

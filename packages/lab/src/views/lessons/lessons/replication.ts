@@ -22,8 +22,8 @@ const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
 export const replication: Lesson = {
   id: 'replication',
-  name: 'One log',
-  technicalTerm: 'log replication',
+  name: 'Replication',
+  technicalTerm: 'Raft’s log',
   guidingQuestion: 'How do all replicas end up with the same data?',
   source: { paper: RAFT_PAPER, section: '§5.3', file: 'packages/core/src/consensus/raft/leadership.ts' },
   setup: { protocol: 'raft', members: 5, seed: 22, faultSource: 'none' },
