@@ -21,7 +21,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
     const page = await lab.openWithManualClock('', { viewport: PHONE, colorScheme: 'dark' });
     await page.getByRole('heading', { name: 'Five computers keep one number. Make them lose it.' }).waitFor();
     await playUntil(page.getByRole('img', { name: /^Client (Ann|Ben): \d+ is saved/ }).first());
-    const bugButton = page.getByRole('button', { name: 'Give them a bug in a new run: confirm before copying' });
+    const bugButton = page.getByRole('button', { name: 'Add a bug: they say “saved” too early' });
     await stopLeader(page);
     await playUntil(page.getByText('You stopped 1 leader. They lost 0 of'));
     expect(await bugButton.count()).toBe(0);

@@ -263,7 +263,7 @@ test('if a crash and a partition leave no majority, the main button heals the ne
     'Heal the network',
     'No leader has a majority',
     'Bring back A',
-    'Give them a bug in a new run: confirm before copying',
+    'Add a bug: they say “saved” too early',
   ]);
 });
 

@@ -75,7 +75,7 @@ function createBugToggleMove(run: RunStore): Move {
   const move = { shortcut: 'B', onClick: () => startNewRun(run, !hasBug) };
   return hasBug
     ? { ...move, icon: 'repeat', label: 'Take the bug out, in a new run', extraClasses: 'bug on' }
-    : { ...move, icon: 'write', label: 'Give them a bug in a new run: confirm before copying', extraClasses: 'bug' };
+    : { ...move, icon: 'write', label: 'Add a bug: they say “saved” too early', extraClasses: 'bug' };
 }
 
 function listFaultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
