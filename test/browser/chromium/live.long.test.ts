@@ -91,11 +91,11 @@ describe.skipIf(executablePath === null)('a real cluster in the lab', () => {
   test('can stop a member and browse keys, and requires a login once auth is enabled', async () => {
     await callEtcdApi('kv/put', { key: base64('shop/greeting'), value: base64('<b>hello</b>') });
     const page = await openLiveView();
-    const leader = page.getByRole('button', { name: /^Replica ., leader/ });
+    const leader = page.getByRole('button', { name: /^Replica m\d, leader/ });
     await leader.waitFor();
     await expectAccessible(page);
     // Read the leader's name only now, because the leader may change during the slow accessibility check.
-    const firstLeader = (await leader.getAttribute('aria-label'))?.charAt('Replica '.length) ?? '';
+    const firstLeader = (await leader.getAttribute('aria-label'))?.match(/m\d/)?.[0] ?? '';
     await page.getByRole('button', { name: `Stop ${firstLeader}` }).click();
     await page.getByRole('button', { name: `Replica ${firstLeader}, stopped` }).waitFor();
     await leader.waitFor();

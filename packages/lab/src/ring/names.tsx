@@ -1,7 +1,7 @@
 /** Renders replica names inside sentences. Hovering over a name dims the other replicas. */
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
-import { memberName, type Scene } from '../run/scene.ts';
+import { memberName, nameIn, type Scene } from '../run/scene.ts';
 import { memberStyle } from './shapes.ts';
 
 /** A sentence, as a list of strings and member IDs. Each ID is rendered as that member's name. */
@@ -46,7 +46,7 @@ function Name({ member, scene }: { readonly member: number; readonly scene: Scen
       onPointerEnter={() => (hoveredMember.value = member)}
       onPointerLeave={() => (hoveredMember.value = 0)}
     >
-      {memberName(member)}
+      {nameIn(scene, member)}
     </span>
   );
 }

@@ -5,8 +5,10 @@ import type { ClientShape } from './clients.ts';
 import type { Layout, Point } from './layout.ts';
 import { hoveredMember } from './names.tsx';
 import type { PartitionBoundary } from './partition.ts';
-import type { LinkShape, ReadShape, ReplicaShape } from './shapes.ts';
+import { type LinkShape, NARROW_CELL_HEIGHT, type ReadShape, type ReplicaShape } from './shapes.ts';
 import type { SideLabelShape } from './sides.ts';
+
+const MIN_FONT_SIZE = 12;
 
 /** Returns the attributes that make a shape an accessible button, or a labelled image if it has no handler. */
 function buttonProps(label: string, hint: string, onPress: (() => void) | undefined) {
@@ -34,6 +36,7 @@ export interface ReplicaProps {
 export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element {
   const { id, x, y, name, style, isByzantine, votes, label, hint, read } = replica;
   const { discRadius, haloRadius, isNarrow } = layout;
+  const { text, fontSize } = fitName(name, discRadius);
   const isDim = hoveredMember.value !== 0 && hoveredMember.value !== id;
   return (
     <g class={`replica ${style}${isDim ? ' dim' : ''}${replica.isHighlighted ? ' marked' : ''}`}>
@@ -48,8 +51,8 @@ export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element
           </g>
         ))}
         <circle class="disc" cx={x} cy={y} r={discRadius} />
-        <text class="name" x={x} y={y + discRadius * 0.2} font-size={discRadius * 0.55} text-anchor="middle">
-          {name}
+        <text class="name" x={x} y={y + fontSize * 0.36} font-size={fontSize} text-anchor="middle">
+          {text}
         </text>
         {(style === 'stopped' || isByzantine) && (
           <Badge
@@ -64,6 +67,15 @@ export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element
       {read !== null && <Bubble read={read} />}
     </g>
   );
+}
+
+/** Shrinks a real member's name to its disc. A name that is still too long keeps its end, where names tend to differ. */
+function fitName(name: string, discRadius: number): { text: string; fontSize: number } {
+  // A character is about 0.6 of the font size wide, and the name may take 0.9 of the diameter.
+  const lengthTimesSize = 3 * discRadius;
+  const maxLength = Math.floor(lengthTimesSize / MIN_FONT_SIZE);
+  const text = name.length > maxLength ? `…${name.slice(1 - maxLength)}` : name;
+  return { text, fontSize: Math.min(discRadius * 0.55, lengthTimesSize / text.length) };
 }
 
 /** The bubble with a pending read or its response. */
@@ -117,7 +129,7 @@ function ReplicaDetails({
   readonly isNarrow: boolean;
 }): JSX.Element {
   const { textX, textY, anchor, role, term, cells, stateLines } = replica;
-  const height = isNarrow ? 18 : 25;
+  const height = isNarrow ? NARROW_CELL_HEIGHT : 25;
   const lineHeight = isNarrow ? 15 : 19;
   // Text that is placed to the left or right of a replica is centred vertically.
   const rows = stateLines.length + (role === '' ? 0 : 1);

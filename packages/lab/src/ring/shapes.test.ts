@@ -227,3 +227,16 @@ test('the first replica’s description is placed on the side away from the part
     ringShapes(createScene({ cuts: linksIsolating(group, 5) }), computeLayout(5, PHONE)).replicas[0]?.side;
   expect([[2, 3], [4, 5], [1]].map(getDescriptionSide)).toEqual(['left', 'right', 'right']);
 });
+
+test('on a phone, a message loses its label while that would cover a log entry', () => {
+  const log = [{ index: 1, term: 1, text: 'x=1', isCommitted: true }];
+  const members = [1, 2, 3, 4, 5].map((id) => createMember(id, { log }));
+  const shapes = Array.from({ length: 20 }, (_, step) => {
+    const messagesInFlight = [createInFlightMessage({ from: 4, to: 5, label: 'got it', progress: step / 20 })];
+    return ringShapes(createScene({ members, messagesInFlight }), computeLayout(5, PHONE));
+  });
+  const labelled = shapes.flatMap(({ messages }) => messages).filter(({ label }) => label !== '');
+  const cellY = (shapes[0]?.replicas[4]?.cells[0]?.y ?? 0) + 9;
+  expect(labelled).not.toEqual([]);
+  expect(labelled.filter(({ y }) => Math.abs(y - cellY) < 18)).toEqual([]);
+});

@@ -3,7 +3,15 @@
  * "ring"), and a network partition is drawn as a boundary between its sides.
  */
 import type { Link, Membership, MessageCategory, Read } from '../run/recording.ts';
-import { type InFlightMessage, isCut, memberName, type Scene, type SceneMember } from '../run/scene.ts';
+import {
+  type InFlightMessage,
+  isCut,
+  memberName,
+  nameIn,
+  type Scene,
+  type SceneMember,
+  termName,
+} from '../run/scene.ts';
 import { type ClientShape, clientShapes } from './clients.ts';
 import { chordEndpoints, type Layout, lerp, type Point, type ReplicaPosition } from './layout.ts';
 import { fractionToEdge, getPartitionBoundary, type PartitionBoundary } from './partition.ts';
@@ -123,6 +131,8 @@ const ELLIPSIS = { text: '…', style: 'ellipsis', width: 12 } as const;
 const CLIENT_WIDTH = 44;
 /** Half the width of the role and term label under a replica. */
 const ROLE_HALF_WIDTH = 64;
+/** The height of a log entry in a narrow picture. A message's label is about as high. */
+export const NARROW_CELL_HEIGHT = 18;
 /** Fade ranges, as fractions of a message's path. Messages fade in, because several overlap near their sender. */
 const FADE_IN = { from: 0.03, to: 0.17 };
 const FADE_OUT = 0.06;
@@ -141,7 +151,8 @@ export function ringShapes(scene: Scene, layout: Layout): RingShapes {
       (message, i, all) =>
         !message.isLost || (message.category !== 'quiet' && !isSuperseded(message, all.slice(i + 1))),
     )
-    .map((message) => messageShape(message, layout, partitionBoundary, showsLabels));
+    .map((message) => messageShape(message, layout, partitionBoundary, showsLabels))
+    .map((shape) => (coversLog(shape, replicas, layout) ? { ...shape, label: '' } : shape));
   const links = linkShapes(scene, layout, partitionBoundary);
   const arcs = scene.members.flatMap((member): ArcShape[] => {
     const { id, timeoutFractionLeft } = member;
@@ -166,6 +177,16 @@ export function placeDescription(
   return sideOfFirst?.includes(2) === false && sideOfFirst.includes(positions.length)
     ? { ...position, side: 'left' }
     : position;
+}
+
+/** Whether the message's label would hide a log entry. In a narrow picture, links run through the logs. */
+function coversLog({ x, y, label }: MessageShape, replicas: readonly ReplicaShape[], { isNarrow }: Layout): boolean {
+  if (!isNarrow || label === '') return false;
+  const halfWidth = label.length * 3.3 + 7;
+  const overlaps = (cell: CellShape): boolean =>
+    Math.abs(x - cell.x - cell.width / 2) < halfWidth + cell.width / 2 &&
+    Math.abs(y - cell.y - NARROW_CELL_HEIGHT / 2) < NARROW_CELL_HEIGHT + 1;
+  return replicas.some(({ cells }) => cells.some(overlaps));
 }
 
 /** Whether a later message on the same link was lost too. Only the last lost message is shown. */
@@ -203,6 +224,7 @@ function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Sce
   const roleName = paused ? 'paused' : isRoleless && style === 'follower' ? '' : ROLES[style];
   const roleText = member.roleLabel || roleName + (isByzantine === true ? ', lies' : '');
   const { count, length } = STATE_TEXT_LIMITS[side === 'below' ? 'below' : 'beside'];
+  const termText = `${termName(scene)} ${term}`;
   const action = style === 'stopped' ? 'start' : 'stop';
   return {
     ...position,
@@ -211,7 +233,7 @@ function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Sce
     isByzantine: isByzantine === true,
     isHighlighted: scene.highlightedMember === member.id,
     role: roleText,
-    term: isRoleless || !(scene.showsTerms ?? !layout.isNarrow) ? '' : `term ${term}`,
+    term: isRoleless || !(scene.showsTerms ?? !layout.isNarrow) ? '' : termText,
     votes: isCandidate
       ? scene.members.map((voter, i) => voteShape(position, layout, i, scene, votes.includes(voter.id)))
       : null,
@@ -224,7 +246,7 @@ function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Sce
     anchor: side === 'below' ? 'middle' : side === 'right' ? 'start' : 'end',
     textX,
     textY,
-    label: `Replica ${name}, ${isRoleless ? roleText || 'running' : `${roleText}, term ${term}`}.${describeRead(read)}`,
+    label: `Replica ${name}, ${isRoleless ? roleText || 'running' : `${roleText}, ${termText}`}.${describeRead(read)}`,
     hint: `Press Enter to ${action} it.`,
   };
 }
@@ -341,7 +363,7 @@ function linkShapes(scene: Scene, layout: Layout, boundary: PartitionBoundary | 
   return [...links, ...cuts].map(({ link, lineStyle }) => {
     const [from, to] = chordEndpoints(layout, ...link);
     const cut = isCut(scene.cuts, ...link);
-    const direction = `from ${memberName(link[0])} to ${memberName(link[1])}`;
+    const direction = `from ${nameIn(scene, link[0])} to ${nameIn(scene, link[1])}`;
     const label = cut ? `The link ${direction} is cut.` : `Link ${direction}.`;
     return { link, from, to, lineStyle, isCut: cut, label, hint: `Press Enter to ${cut ? 'heal' : 'cut'} it.` };
   });

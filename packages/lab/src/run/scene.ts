@@ -70,9 +70,19 @@ export interface Scene {
   readonly clients?: readonly SceneClient[];
 }
 
-/** Members are called A, B, C, … in the page and in its URLs. */
+/** Simulated members are called A, B, C, … in the page and in its URLs. */
 export function memberName(member: number): string {
   return String.fromCharCode(64 + member);
+}
+
+/** Returns a member's name in a scene. The members of a real cluster have names of their own. */
+export function nameIn({ members }: Scene, member: number): string {
+  return members.find(({ id }) => id === member)?.name ?? memberName(member);
+}
+
+/** Returns the protocol's word for the number under which a leader is elected. */
+export function termName({ members }: Scene): 'term' | 'ballot' {
+  return members.some(({ quorumRule }) => quorumRule?.electedBy === 'promise') ? 'ballot' : 'term';
 }
 
 /** Replaces member IDs with their display names. */

@@ -7,7 +7,7 @@ import { type SentenceParts, toPlainText } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/partition.ts';
 import type { Narration } from '../../run/playback-speed.ts';
 import { countUntil, type Recording } from '../../run/recording.ts';
-import { findLeader, memberName, type Scene, type SceneMember } from '../../run/scene.ts';
+import { findLeader, memberName, type Scene, type SceneMember, termName } from '../../run/scene.ts';
 
 /** A headline and its explanation. */
 export interface Caption {
@@ -171,7 +171,7 @@ function describeLeader(scene: Scene, leader: SceneMember): Caption {
   return {
     headline: [leader.id, ' leads. Its messages keep the others patient.'],
     detail: [
-      `Each election begins a new term, and this is term ${leader.term}. Stop the leader, or draw a line through the ring to cut the network.`,
+      `Each election begins a new ${termName(scene)}, and this is ${termName(scene)} ${leader.term}. Stop the leader, or draw a line through the ring to cut the network.`,
     ],
   };
 }

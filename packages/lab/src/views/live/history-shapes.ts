@@ -1,6 +1,5 @@
 /** Converts the last hour of a real cluster's history to the shapes of its timeline. */
 import type { LiveState } from '../../../live-api.d.ts';
-import { memberName } from '../../run/scene.ts';
 
 export interface HistoryShapes {
   readonly ticks: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'middle' | 'end' }[];
@@ -27,7 +26,7 @@ const LABEL_WIDTH = 150;
 const GAP = 1.5;
 
 export function historyShapes(
-  { atMs, members, past: { reigns: leaderPeriods, slowness: latencySamples } }: LiveState,
+  { atMs, past: { reigns: leaderPeriods, slowness: latencySamples } }: LiveState,
   width: number,
   formatTime: (atMs: number, hasSeconds: boolean) => string,
 ): HistoryShapes {
@@ -35,15 +34,11 @@ export function historyShapes(
   const minutes = SPANS_IN_MINUTES.find((span) => atMs - firstMs <= span * MINUTE_MS) ?? 60;
   const fromMs = atMs - minutes * MINUTE_MS;
   const timeToX = (ms: number): number => Math.max(0, ((ms - fromMs) / (atMs - fromMs)) * width);
-  const displayName = (name: string): string => {
-    const position = members.findIndex((member) => member.name === name) + 1;
-    return position === 0 ? name : memberName(position);
-  };
   const bands = leaderPeriods
     .filter(({ toMs }) => toMs > fromMs)
     .map((period) => {
       const bandWidth = Math.max(2, timeToX(period.toMs) - timeToX(period.fromMs) - GAP);
-      const name = displayName(period.leader);
+      const name = period.leader;
       const fullText = period.leader === '' ? 'no leader' : `${name} leads`;
       const text = bandWidth > fullText.length * 6.4 + 12 ? fullText : bandWidth > name.length * 9 + 9 ? name : '';
       return {
@@ -68,10 +63,7 @@ export function historyShapes(
     latencyLabel: maxLatencyMs === 0 ? '' : `slowest 1 %, up to ${formatDuration(maxLatencyMs)}`,
     ariaLabel: leaderPeriods
       .filter(({ toMs }) => toMs > fromMs)
-      .map(
-        ({ leader, fromMs: beganMs }) =>
-          `${formatTime(beganMs, true)} ${leader === '' ? 'nobody' : displayName(leader)} leads`,
-      )
+      .map(({ leader, fromMs: beganMs }) => `${formatTime(beganMs, true)} ${leader === '' ? 'nobody' : leader} leads`)
       .join(', '),
   };
 }

@@ -1,7 +1,7 @@
 /** Converts the state of a real cluster to a `Scene`, the input of the cluster diagram (`Ring`). */
 import type { LiveMember, LiveState } from '../../../live-api.d.ts';
 import type { Role } from '../../run/recording.ts';
-import { memberName, type Scene, type SceneMember } from '../../run/scene.ts';
+import type { Scene, SceneMember } from '../../run/scene.ts';
 
 export function toScene({ atMs, members, cuts, majority }: LiveState): Scene {
   const maxCommit = Math.max(0, ...members.map(({ commit }) => commit));
@@ -18,7 +18,7 @@ export function toScene({ atMs, members, cuts, majority }: LiveState): Scene {
       return {
         atUs: atMs * 1_000,
         id: i + 1,
-        name: memberName(i + 1),
+        name: member.name,
         up: role !== null,
         paused: false,
         role: toRingRole(member),

@@ -49,6 +49,12 @@ function createState(
 
 const UNREACHABLE = { role: null, reaches: [] } as const;
 
+test('the picture calls members by their own names', () => {
+  const { replicas, links } = ringShapes(toScene(createState()), computeLayout(5, { width: 904, height: 700 }));
+  expect(replicas.map(({ name }) => name)).toEqual(['m1', 'm2', 'm3', 'm4', 'm5']);
+  expect(links.filter(({ label }) => !/from m\d to m\d/.test(label))).toEqual([]);
+});
+
 describe('the health summary', () => {
   const summarize = (state: LiveState): string[] => {
     const { headline, detail } = describeHealth(state, toScene(state));
@@ -147,7 +153,7 @@ describe('the timeline strip', () => {
       slow: 0,
     }));
     const shapes = historyShapes(createState({}, { past: { reigns, slowness } }), 900, formatTime);
-    expect(shapes.bands.map(({ text }) => text)).toEqual(['A leads', '', 'C leads']);
+    expect(shapes.bands.map(({ text }) => text)).toEqual(['m1 leads', '', 'm3 leads']);
     expect(shapes.bands[0]).toMatchObject({ x: 0, type: 'leads' });
     expect(shapes.leaderlessLabels).toMatchObject([{ text: '6 s without a leader' }]);
     expect(shapes.ticks.map(({ text }) => text)).toEqual(['40', '55', '70', '85', '100']);

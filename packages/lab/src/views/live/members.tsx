@@ -24,10 +24,7 @@ export function Members({ state, scene }: { readonly state: LiveState; readonly 
             <tr key={member.address}>
               <th scope="row">
                 <Sentence parts={[i + 1]} scene={scene} />
-                <span class="address">
-                  {member.name === member.address ? '' : `${member.name} `}
-                  <small>{member.address}</small>
-                </span>
+                {member.name !== member.address && <small class="address">{member.address}</small>}
               </th>
               <ReplicationCells state={state} member={member} isReachable={reachableIds.includes(i + 1)} />
             </tr>
