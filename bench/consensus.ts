@@ -93,7 +93,7 @@ export function createKeyFlags(protocol: string, memberCount: number, memberName
   return ['--signing-key-file', join(root, `${memberName}.key`), '--public-keys-file', publicKeysFile];
 }
 
-/** Formats the Markdown table for docs/BENCHMARKS.md. */
+/** Formats the Markdown table for docs/reference/benchmarks.md. */
 export function formatConsensusTable({ rows, load }: ConsensusReport): string {
   const header = [
     'protocol',

@@ -175,7 +175,7 @@ class EtcdBaseline {
   }
 }
 
-/** Formats the Markdown table for docs/BENCHMARKS.md. */
+/** Formats the Markdown table for docs/reference/benchmarks.md. */
 export function formatEmbeddedTable({ rows, etcdPutsPerSecond, load }: EmbeddedReport): string {
   const columns = ['minimal', 'store'];
   const header = [

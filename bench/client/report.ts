@@ -27,7 +27,7 @@ export function formatClientReport(report: ClientReport): string {
   return [...buildTables(report).map(alignColumns), ...formatNotes(report)].join('\n\n');
 }
 
-/** Formats the Markdown tables for docs/BENCHMARKS.md. */
+/** Formats the Markdown tables for docs/reference/benchmarks.md. */
 export function formatClientTable(report: ClientReport): string {
   return buildTables(report)
     .map(([head = [], ...rows]) => markdownTable(head, rows))

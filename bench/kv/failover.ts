@@ -135,7 +135,7 @@ export function formatFailover(reports: readonly FailoverResult[]): string {
   return lines.join('\n');
 }
 
-/** Formats the Markdown table for docs/BENCHMARKS.md. */
+/** Formats the Markdown table for docs/reference/benchmarks.md. */
 export function formatFailoverTable(reports: readonly FailoverResult[]): string {
   const findEtcd = (loss: FailureMode) => reports.find((each) => each.store === 'etcd' && each.loss === loss);
   return formatTimesTable(

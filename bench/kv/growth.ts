@@ -200,7 +200,7 @@ export function formatGrowth({ file, seconds, points }: GrowthReport): string {
   return [...lines, `chart written to ${file}, after ${seconds.toFixed(0)} s`].join('\n');
 }
 
-/** Formats the Markdown table for docs/BENCHMARKS.md, with ratios to etcd. */
+/** Formats the Markdown table for docs/reference/benchmarks.md, with ratios to etcd. */
 export function formatGrowthTable({ points }: GrowthReport): string {
   const metrics: Record<string, (point: StorePoint) => number> = {
     throughput: ({ put }) => put.opsPerSecond,

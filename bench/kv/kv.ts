@@ -229,7 +229,7 @@ export function formatTimesTable(
   return `${table}\n\nFinal load average: ${describeMachine().load.toFixed(1)}`;
 }
 
-/** Formats the Markdown table for docs/BENCHMARKS.md: throughput and CPU of both stores, and their ratios. */
+/** Formats the Markdown table for docs/reference/benchmarks.md: throughput and CPU of both stores, and their ratios. */
 export function formatKvTable({ rows }: KvReport): string {
   const columns = ['Polder/s', 'etcd/s', 'throughput', 'p99', 'Polder µs', 'etcd µs', 'CPU'];
   const lines = rows.map(({ operation, callers, isCold, polder, etcd }) => {

@@ -121,7 +121,7 @@ export function formatStartupText(reports: readonly StartupReport[]): string {
   return lines.join('\n');
 }
 
-/** Formats the Markdown table for docs/BENCHMARKS.md. */
+/** Formats the Markdown table for docs/reference/benchmarks.md. */
 export function formatStartupTable(reports: readonly StartupReport[]): string {
   return formatTimesTable(reports.map(({ store, firstWritesMs }) => [store, firstWritesMs, reports[1]?.firstWritesMs]));
 }

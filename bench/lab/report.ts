@@ -1,6 +1,6 @@
 import type { LabMetric, LabReport } from './lab.ts';
 
-/** Formats the Markdown table for docs/BENCHMARKS.md. */
+/** Formats the Markdown table for docs/reference/benchmarks.md. */
 export function formatLabTable({ figures, longRunBytes, hourBytes }: LabReport): string {
   const rows = figures.map(({ what, value, unit, target }) => {
     const metCell = value <= target ? 'yes' : '**no**';

@@ -1,4 +1,4 @@
-/** The example for docs/MIGRATING.md: a client of a price service over HTTP, and a service that fails on demand. */
+/** The example for docs/guides/migrating.md: a client of a price service over HTTP, and a service that fails on demand. */
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 

@@ -1,7 +1,7 @@
 /**
  * `node bench/migrating/try.ts` runs the example with the original library and with Polder's policies, under the same
  * faults. Prints the outcomes and request counts, and exits with 1 if the two versions differ more than
- * docs/MIGRATING.md allows.
+ * docs/guides/migrating.md allows.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type CallOutcome, type PriceClient, type ServiceMode, startPriceService } from './prices.ts';

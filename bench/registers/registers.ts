@@ -174,7 +174,7 @@ export function formatRegisters(report: RegistersReport): string {
   return [...lines, ...formatNotes(report)].join('\n');
 }
 
-/** Formats the table for docs/BENCHMARKS.md, with one row per operation and one column per caller count. */
+/** Formats the table for docs/reference/benchmarks.md, with one row per operation and one column per caller count. */
 export function formatRegistersTable({ rows, load }: RegistersReport): string {
   const callerCounts = [...new Set(rows.map(({ callers }) => String(callers)))];
   const etcdRows = rows.filter(({ operation }) => operation === 'etcd put');

@@ -18,7 +18,7 @@ export function formatSizeReport(report: SizeReport): string {
   return [...lines, ...listFailures(report), ...formatNotes(report), `${report.seconds.toFixed(0)} s`].join('\n');
 }
 
-/** Formats the table for docs/BENCHMARKS.md. */
+/** Formats the table for docs/reference/benchmarks.md. */
 export function formatSizeTable(report: SizeReport): string {
   const table = markdownTable(['operation', 'keys or watches', ...COLUMNS], report.rows.map(formatCells));
   return [table, ...listFailures(report)].join('\n');

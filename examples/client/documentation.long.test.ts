@@ -15,7 +15,7 @@ const address = '127.0.0.1:' + (server.address() as { port: number }).port;
 
 /** Definitions that the samples assume. `signal` aborts after 3 s, because some samples never end. */
 const CLIENT_PRELUDE = `
-import { ClientError, inProcess, key, put, type RemoteStore } from '@polder/client';
+import { inProcess, key, put, type RemoteStore } from '@polder/client';
 import { connect } from '@polder/client';
 import { type MemberOptions, startMember } from '@polder/server';
 
@@ -64,8 +64,9 @@ async function runWithStore(
   return runSamples(name, [SERVER_PRELUDE, CLIENT_PRELUDE, endpoints, prelude, ...calls].join('\n'), files);
 }
 
-it('the samples in docs/CLIENT.md compile and behave as documented', async () => {
-  const samples = (await readSamples('CLIENT')).map((code) =>
+it('the samples in the guides to the store, locks and services compile and behave as documented', async () => {
+  const pages = ['guides/store', 'guides/locks', 'guides/service-discovery', 'guides/testing-with-a-cluster'];
+  const samples = (await readSamples(...pages)).map((code) =>
     code
       .replace(/\['10\.0\.0\.1:2379'.*?\]/, 'endpoints')
       .replace("'http://10.0.0.1:2379'", "'http://' + endpoints[0]")
@@ -79,10 +80,10 @@ it('the samples in docs/CLIENT.md compile and behave as documented', async () =>
   expect(outputLines).toContainEqual(expect.stringMatching(/^services 127\.0\.0\.1:\d+,127\.0\.0\.1:\d+$/));
 });
 
-it('the samples in docs/QUEUES.md and docs/QUEUE-PAGE.md compile and behave as documented', async () => {
-  const [jobsSample = '', renderSample, poolSample, rateLimitSample = '', scheduleSample = '', ...others] =
-    await readSamples('QUEUES');
-  const [pageSample = '', metricsSample = '', ...rest] = await readSamples('QUEUE-PAGE');
+it('the samples for queues and schedules compile and behave as documented', async () => {
+  const [jobsSample = '', rateLimitSample = '', renderSample, poolSample, scheduleSample = '', ...others] =
+    await readSamples('guides/queues', 'guides/schedules');
+  const [pageSample = '', metricsSample = '', ...rest] = await readSamples('operations/queue-page');
   expect([...others, ...rest]).toEqual([]);
   const port = await freePort();
   const prelude = `
@@ -118,13 +119,14 @@ const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/ad
     expect(outputLines).toContain(line);
 });
 
-it('the code fragments in docs/EMBEDDING.md compile and behave as documented', async () => {
-  const [, counterSample = '', ...rest] = await readSamples('EMBEDDING');
+it('the code fragments in docs/guides/embedding.md compile and behave as documented', async () => {
+  const [counterSample = '', ...rest] = await readSamples('guides/embedding');
   const ports = [await freePort(), await freePort(), await freePort(), await freePort()];
   const [
     membersSample = '',
     readsSample,
     applySample,
+    ,
     storeSample,
     sessionSample,
     membershipChange,
@@ -176,9 +178,9 @@ const signal = AbortSignal.timeout(3_000);
     expect(outputLines).toContain(line);
 });
 
-it('the samples in docs/REGISTERS.md and the backup sample in docs/SQLITE.md behave as documented', async () => {
-  const [registersSample] = await readSamples('REGISTERS');
-  const [seatsSample = '', , backupSample = ''] = await readSamples('SQLITE');
+it('the samples for embedded registers and for SQLite backups behave as documented', async () => {
+  const [registersSample] = await readSamples('reference/registers-api');
+  const [seatsSample = '', , backupSample = ''] = await readSamples('guides/sqlite');
   const outputLines = await runSamples(
     'stores',
     `
@@ -197,8 +199,8 @@ console.log('restored', await restored.read((sql) => sql.prepare('select custome
   for (const line of ['registers v 1', 'restored ann']) expect(outputLines).toContain(line);
 });
 
-it('the samples in docs/RESILIENCE.md retry after a 503 and poll until a job ends', async () => {
-  const [fetchSample = '', pipelineSample = '', pollingSample = ''] = await readSamples('RESILIENCE');
+it('the samples in docs/guides/resilience.md retry after a 503 and poll until a job ends', async () => {
+  const [fetchSample = '', pipelineSample = '', pollingSample = ''] = await readSamples('guides/resilience');
   const blocks = [fetchSample, pipelineSample].map((code) => {
     const loopbackSample = code.replace("'https://example.org/users'", "'http://' + address");
     return `{ requests = 0;\n${loopbackSample}console.log(response.status, requests); }`;

@@ -1,5 +1,5 @@
 /**
- * Checks that the `etcd3` sample in docs/MIGRATING.md compiles, and that its "before" and "after" versions both run.
+ * Checks that the `etcd3` sample in docs/guides/migrating.md compiles, and that its "before" and "after" versions both run.
  */
 
 import { loopbackMembers } from '@polder/test-support/ports';
@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 import { readSamples, runSamples } from './run-samples.test-support.ts';
 
 it('the sample for migrating from etcd3 compiles and behaves as documented', async () => {
-  const [sample = ''] = await readSamples('MIGRATING');
+  const [sample = ''] = await readSamples('guides/migrating');
   const members = await loopbackMembers(1);
   const outputLines = await runSamples(
     'migrating',

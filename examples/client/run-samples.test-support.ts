@@ -10,10 +10,12 @@ const IMPORT = /^import .*\n/gm;
 /** Matches the placeholder addresses and paths in the docs, which a test must replace before it runs a sample. */
 const PLACEHOLDER = /\b10\.0\.\d+\.\d+|example\.org|'\/(?:var|backups)\//;
 
-/** Returns the TypeScript blocks of a page in `docs`, including those inside lists. */
-export async function readSamples(page: string): Promise<string[]> {
-  const text = await readFile(new URL(`../../docs/${page}.md`, import.meta.url), 'utf8');
-  return [...text.matchAll(/^ *```ts\n(.*?)^ *```$/gms)].map(([, code = '']) => code);
+/** Returns the TypeScript blocks of pages in `docs`, including those inside lists. */
+export async function readSamples(...pages: string[]): Promise<string[]> {
+  const texts = await Promise.all(
+    pages.map((page) => readFile(new URL(`../../docs/${page}.md`, import.meta.url), 'utf8')),
+  );
+  return [...texts.join('').matchAll(/^ *```ts\n(.*?)^ *```$/gms)].map(([, code = '']) => code);
 }
 
 /**

@@ -35,17 +35,17 @@ async function runProgram(program: string, name: string): Promise<string> {
   return stdout.trim();
 }
 
-describe('docs/EMBEDDING.md', () => {
-  it('starts with programs that print the documented output and exit', async () => {
-    const [store = '', counter = '', ...others] = await readPrograms('EMBEDDING');
+describe('docs/guides/embedding.md', () => {
+  it('has programs that print the documented output and exit', async () => {
+    const [counter = '', store = '', ...others] = await readPrograms('guides/embedding');
     expect(await runProgram(store, 'store.ts')).toBe('hello');
     expect(await runProgram(counter, 'counter.ts')).toBe('1 1');
     expect(others).toEqual([]);
   });
 });
 
-it('docs/SQLITE.md opens with a program that books a seat', async () => {
-  const [seats = '', ...others] = await readPrograms('SQLITE');
+it('docs/guides/sqlite.md opens with a program that books a seat', async () => {
+  const [seats = '', ...others] = await readPrograms('guides/sqlite');
   expect(await runProgram(seats, 'seats.ts')).toMatch(/^1 .*customer: 'ann'/);
   expect(others).toEqual([]);
 });

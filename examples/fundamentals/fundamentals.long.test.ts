@@ -8,12 +8,12 @@ const folder = fileURLToPath(new URL('.', import.meta.url));
 const read = (path: string) => readFileSync(folder + path, 'utf8');
 const runNode = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd: folder, timeout: 120_000 });
 
-const page = read('../../docs/FUNDAMENTALS.md');
+const page = read('../../docs/start/fundamentals.md');
 const SAMPLE = /^```ts\n([^]*?)^```\n\n`npm run fundamentals -- ([\w-]+)`.*\n\n```text\n([^]*?)^```$/gm;
 const samples = [...page.matchAll(SAMPLE)].map(([, source = '', name = '', output = '']) => ({ source, name, output }));
 const findSample = (name: string) => samples.find((sample) => sample.name === name) ?? expect.unreachable(name);
 
-describe('docs/FUNDAMENTALS.md', () => {
+describe('docs/start/fundamentals.md', () => {
   test('shows all seven programs', () => {
     const files = readdirSync(folder).filter((file) => /^(?!run\.)[\w-]+\.ts$/.test(file));
     expect(samples.map(({ name }) => `${name}.ts`).toSorted()).toEqual(files.toSorted());

@@ -1,4 +1,4 @@
-/** Runs the programs of docs/FUNDAMENTALS.md: all of them, or those named on the command line. */
+/** Runs the programs of docs/start/fundamentals.md: all of them, or those named on the command line. */
 const PROGRAMS = new Map([
   ['cap', 'CAP: consistency levels during a partition'],
   ['raft', 'Consensus: elect, replicate, kill the leader'],

@@ -1,5 +1,5 @@
 /**
- * Checks the score in docs/GALLERY.md: how many known bugs in npm packages the simulator detects. Each detected bug
+ * Checks the score in docs/reference/gallery.md: how many known bugs in npm packages the simulator detects. Each detected bug
  * must violate an invariant before its upstream fix, but not after.
  */
 import { existsSync, readFileSync } from 'node:fs';
@@ -32,7 +32,7 @@ const SYMPTOMS: Readonly<Record<string, RegExp>> = {
   'redis-semaphore': /Lost mutex/,
 };
 
-const page = read('../../docs/GALLERY.md');
+const page = read('../../docs/reference/gallery.md');
 const ROW = /^\| \[`([\w-]+)`\]\(\S+\) \| `(\S+)` (\S+), \[(\S+)\]\(.* \| (found|\[missed\]\(#misses\)) \|$/gm;
 const rows = [...page.matchAll(ROW)].map(([, name = '', packageName, buggyVersion, fixedVersion, result]) => ({
   name,
@@ -40,7 +40,7 @@ const rows = [...page.matchAll(ROW)].map(([, name = '', packageName, buggyVersio
   isFound: result === 'found',
 }));
 
-test('docs/GALLERY.md lists every bug with the versions that are installed', () => {
+test('docs/reference/gallery.md lists every bug with the versions that are installed', () => {
   const { dependencies } = JSON.parse(read('package.json'));
   const installedVersions = Object.keys(BUGS).map((name) => ({
     name,
@@ -49,7 +49,7 @@ test('docs/GALLERY.md lists every bug with the versions that are installed', () 
   expect(rows).toMatchObject(installedVersions);
 });
 
-test('the score in docs/GALLERY.md equals the number of bugs that this test detects', () => {
+test('the score in docs/reference/gallery.md equals the number of bugs that this test detects', () => {
   const detectedBugs = rows.filter(({ isFound }) => isFound).map(({ name }) => name);
   expect(detectedBugs).toEqual(Object.keys(SYMPTOMS));
   expect(page).toContain(`**${detectedBugs.length} of ${rows.length}**`);

@@ -1,5 +1,5 @@
 /**
- * Reproduces each entry of docs/GALLERY.md. Vitest's `--update` writes the seeds and failure reports to this
+ * Reproduces each entry of docs/reference/gallery.md. Vitest's `--update` writes the seeds and failure reports to this
  * folder's README. Set POLDER_FULL_SEEDS=1 for that, so that each search starts at seed 1.
  */
 import { existsSync, readFileSync } from 'node:fs';
@@ -40,7 +40,7 @@ const FINDINGS: readonly (readonly [name: string, message: RegExp, excerptPatter
   ['../simulation/print-service', /already-expired lock/, /invokes|its result/],
 ];
 
-const page = readFileSync(join(import.meta.dirname, '../../docs/GALLERY.md'), 'utf8');
+const page = readFileSync(join(import.meta.dirname, '../../docs/reference/gallery.md'), 'utf8');
 /** The scenario name and seed count from each row of the "Nothing found" table. The sample is a tenth. */
 const PASSING_SCENARIOS = [...page.matchAll(/^\| .*\]\(\.\.\/examples\/gallery\/(\S+)\.mjs\).* \| (\d+) \|$/gm)].map(
   ([, name = '', seeds]) => [name, seedCount({ sample: Math.ceil(Number(seeds) / 10), full: Number(seeds) })] as const,
@@ -105,7 +105,8 @@ describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in e
 
   test('the README shows the current seeds and failure reports', () => expect(readme).toMatchFileSnapshot(README));
 
-  test('docs/GALLERY.md lists the packages in which no bug was found', () => expect(PASSING_SCENARIOS).not.toEqual([]));
+  test('docs/reference/gallery.md lists the packages in which no bug was found', () =>
+    expect(PASSING_SCENARIOS).not.toEqual([]));
 
   test.each(PASSING_SCENARIOS)('%s violates no invariant in %i seeds', { timeout: 900_000 }, async (name, seeds) => {
     const report = await run(await loadScenario(name), { seeds });

@@ -1,4 +1,4 @@
-# Prometheus alert rules for a Polder cluster, scraped as job "polder". docs/MONITORING.md says what to do about each.
+# Prometheus alert rules for a Polder cluster, scraped as job "polder". docs/operations/monitoring.md says what to do about each.
 groups:
   - name: polder
     rules:

@@ -37,9 +37,8 @@ describe.each(pages)('%s', (path) => {
   });
 });
 
-test('the README links to every page of the manual', () => {
-  const readme = readRepoFile('README.md');
-  expect(pages.filter((path) => path.startsWith('docs/') && !readme.includes(`](${path}`))).toEqual([]);
+test('the README shows the partition example as it is', () => {
+  expect(readRepoFile('README.md')).toContain(`\`\`\`js\n${readRepoFile('examples/partition.mjs')}\`\`\``);
 });
 
 describe('Markdown on GitHub', () => {
@@ -66,8 +65,8 @@ describe('Markdown on GitHub', () => {
   });
 });
 
-test('the Raft source files named in docs/LEARN.md exist', () => {
-  const [, section = ''] = readRepoFile('docs/LEARN.md').split('\n## Read Raft\n');
+test('the Raft source files named in docs/start/read-raft.md exist', () => {
+  const [, section = ''] = readRepoFile('docs/start/read-raft.md').split('\n## The paper and the code\n');
   const mentioned = [...(section.split('\n## ')[0] ?? '').matchAll(/`([\w-]+\.ts)`/g)].map(([, name = '']) => name);
   const folder = join(root, 'packages/core/src/consensus');
   const missing = mentioned.filter(
@@ -77,17 +76,17 @@ test('the Raft source files named in docs/LEARN.md exist', () => {
   expect(missing).toEqual([]);
 });
 
-test('docs/TESTING.md lists the projects of vitest.config.ts', () => {
+test('docs/internals/testing.md lists the projects of vitest.config.ts', () => {
   const projects = [...readRepoFile('vitest.config.ts').matchAll(/\bbothTiers\('(\w+)'/g)].map(([, name = '']) => name);
-  const [, table = ''] = readRepoFile('docs/TESTING.md').split('| project |');
+  const [, table = ''] = readRepoFile('docs/internals/testing.md').split('| project |');
   const listed = [...(table.split('\n\n')[0] ?? '').matchAll(/^\| `(\w+)` \|/gm)].map(([, name = '']) => name);
   expect(listed.toSorted()).toEqual(projects.toSorted());
 });
 
-test('docs/BENCHMARKS.md lists the benchmarks in bench/run.ts', () => {
+test('docs/reference/benchmarks.md lists the benchmarks in bench/run.ts', () => {
   const [, parts = ''] = /const BENCHMARKS[^[]*\[([\s\S]*?)^\]\);/m.exec(readRepoFile('bench/run.ts')) ?? [];
   const benchmarkNames = [...parts.matchAll(/^ {2}\[\s*'([\w-]+)',/gm)].map(([, name = '']) => name);
-  const [, table = ''] = readRepoFile('docs/BENCHMARKS.md').split('| part | measures |');
+  const [, table = ''] = readRepoFile('docs/reference/benchmarks.md').split('| part | measures |');
   const rows = (table.split('\n\n')[0] ?? '').split('\n').flatMap((row) => row.split('|')[1] ?? []);
   const listed = rows.flatMap((cell) => [...cell.matchAll(/`([\w-]+)`/g)].map(([, name = '']) => name));
   expect(listed.toSorted()).toEqual(benchmarkNames.toSorted());

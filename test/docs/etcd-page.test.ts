@@ -1,4 +1,4 @@
-/** Generates docs/ETCD.md from test/etcd/notes.ts. To update the page, run `npm run commands`. */
+/** Generates docs/reference/etcd.md from test/etcd/notes.ts. To update the page, run `npm run commands`. */
 import { startMember } from '@polder/server';
 import { formatTable } from '@polder/test-support/markdown';
 import { expect, test } from 'vitest';
@@ -22,7 +22,7 @@ async function fetchReportedVersion(): Promise<string> {
   return ((await response.json()) as { etcdserver: string }).etcdserver;
 }
 
-test('docs/ETCD.md is up to date (if not, run: npm run commands)', async () => {
+test('docs/reference/etcd.md is up to date (if not, run: npm run commands)', async () => {
   const page = `# Polder and etcd
 
 Polder serves the v3 API of etcd 3.4 to 3.6, but not v2, and reports the version ${await fetchReportedVersion()} to clients. This page lists only what differs.
@@ -31,15 +31,15 @@ Polder serves the v3 API of etcd 3.4 to 3.6, but not v2, and reports the version
 ## What matters most
 
 - **No production use of Polder is known.** etcd has years of it.
-- **Polder and etcd share neither clusters nor files.** Polder cannot join an etcd cluster or open its files. [Copy the data](MIGRATING.md) instead.
+- **Polder and etcd share neither clusters nor files.** Polder cannot join an etcd cluster or open its files. [Copy the data](../guides/migrating.md) instead.
 - **The flags that form a cluster have [other names](#flags).**
-- **The first start needs more than a majority:** three of three members, or four of five.
-- **A lost majority needs a [backup](BACKUP.md#restore).** There is no \`--force-new-cluster\`.
+- **[The first start](../concepts/consensus.md#the-first-start) needs more than a majority.**
+- **A lost majority needs a [backup](../operations/backup.md#restore).** There is no \`--force-new-cluster\`.
 - **The quota counts the data, not the file.** It needs no defragmenting, and \`NOSPACE\` clears automatically.
 
 ## Programs
 
-These programs gave the same results on Polder and on etcd 3.4.23 (2026-12-23), with one exception: Polder hides the keys of a lease from
+These programs gave the same results on Polder and on etcd 3.4.23, with one exception: Polder hides the keys of a lease from
 users who may not read them, as etcd does since 3.4.26.
 
 | program | what it did |
@@ -50,7 +50,7 @@ users who may not read them, as etcd does since 3.4.26.
 | Go: \`clientv3\` 3.4 with \`concurrency\`, \`leasing\`, \`mirror\`, \`namespace\`, \`ordering\` | Locks, elections, transactions, leases, watches, users |
 | Python: \`etcd3\` 0.12, \`etcd3gw\` 2.0 | Keys, leases, locks, watches |
 
-etcd's own end-to-end tests pass, with [these exceptions](../test/etcd/README.md).
+etcd's own end-to-end tests pass, with [these exceptions](../../test/etcd/README.md).
 
 ## Calls
 
@@ -58,11 +58,11 @@ ${formatDifferences('call or field', [...RPCS, ...FIELDS])}
 
 ## Flags
 
-\`polder serve\` rejects unknown flags, and has [its own](CONFIGURATION.md). etcd 3.5 puts \`experimental-\` before some of these names.
+\`polder serve\` rejects unknown flags, and has [its own](configuration.md). etcd 3.5 puts \`experimental-\` before some of these names.
 
 ${formatDifferences('flag of etcd', FLAGS, '--')}
 `;
-  await expect(page).toMatchFileSnapshot('../../docs/ETCD.md');
+  await expect(page).toMatchFileSnapshot('../../docs/reference/etcd.md');
 });
 
 test('test/etcd/README.md is up to date (if not, run: npm run commands)', async () => {
@@ -78,7 +78,7 @@ All others pass, if the machine is fast enough for their time limits. On a busy 
 \`CtlV3AuthFromKeyPerm\` and \`CtlV3AuthCertCNWithWithConcurrentOperation\` may fail; the last two also failed with etcd.
 The two upgrade tests need an older etcd and are skipped.
 
-\`npm run commands\` generates this page from \`results.ts\`, and the [comparison with etcd](../../docs/ETCD.md) from \`notes.ts\`.
+\`npm run commands\` generates this page from \`results.ts\`, and the [comparison with etcd](../../docs/reference/etcd.md) from \`notes.ts\`.
 `;
   await expect(page).toMatchFileSnapshot('../etcd/README.md');
 });

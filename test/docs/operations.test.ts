@@ -1,4 +1,4 @@
-/** Checks that docs/MONITORING.md and the alert rules match the metrics that a real member serves. */
+/** Checks that the manual and the alert rules match the metrics that a real member serves. */
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -37,7 +37,8 @@ beforeAll(async () => {
 
 /** Returns the text under a level-2 heading. */
 function readSection(heading: string): string {
-  const [, rest = ''] = readRepoFile('docs/MONITORING.md').split(`\n## ${heading}\n`);
+  const pages = readRepoFile('docs/operations/monitoring.md') + readRepoFile('docs/reference/metrics.md');
+  const [, rest = ''] = pages.split(`\n## ${heading}\n`);
   expect(rest).not.toBe('');
   return rest.split('\n## ')[0] ?? '';
 }
@@ -47,9 +48,9 @@ function listDocumentedMetrics(heading: string): string[] {
   return (readSection(heading).match(/^\|[^|]+/gm) ?? []).flatMap((cell) => cell.match(/(?<=`)[a-z_]+(?=`)/g) ?? []);
 }
 
-describe('docs/MONITORING.md', () => {
+describe('the manual', () => {
   test('lists exactly the metrics that a member serves', () => {
-    expect(listDocumentedMetrics('Metrics').toSorted()).toEqual([...servedMetrics].toSorted());
+    expect(listDocumentedMetrics("Polder's metrics").toSorted()).toEqual([...servedMetrics].toSorted());
   });
 
   test('does not list a served metric as etcd-only', () => {

@@ -12,14 +12,14 @@ import { expect, test } from 'vitest';
  */
 const TABLES: readonly (readonly [page: string, head: string, source: string, declaration: string, prefix?: string])[] =
   [
-    ['CLIENT', 'option of `connect`', 'client/src/transport/remote/connect-options', 'ConnectOptions'],
-    ['QUEUES', 'option of `add`', 'client/src/store/types', 'AddOptions'],
-    ['QUEUES', 'option of `work`', 'client/src/store/types', 'WorkOptions'],
-    ['QUEUE-PAGE', 'option of `queuePage`', 'client/src/queue-page/page', 'QueuePageOptions'],
-    ['EMBEDDING', 'option', 'server/src/host/options', 'EmbeddedOptions'],
-    ['EMBEDDING', 'option', 'server/src/embed/state-machine/replicated', 'MachineOptions'],
-    ['EMBEDDING', 'option', 'server/src/embed/state-machine/replicated', 'ReplicatedOptions'],
-    ['EMBEDDING', 'option', 'server/src/embed/state-machine/replicated', 'SnapshotOptions', 'snapshots.'],
+    ['guides/store', 'option of `connect`', 'client/src/transport/remote/connect-options', 'ConnectOptions'],
+    ['guides/queues', 'option of `add`', 'client/src/store/types', 'AddOptions'],
+    ['guides/queues', 'option of `work`', 'client/src/store/types', 'WorkOptions'],
+    ['operations/queue-page', 'option of `queuePage`', 'client/src/queue-page/page', 'QueuePageOptions'],
+    ['reference/embedding', 'option', 'server/src/host/options', 'EmbeddedOptions'],
+    ['reference/embedding', 'option', 'server/src/embed/state-machine/replicated', 'MachineOptions'],
+    ['reference/embedding', 'option', 'server/src/embed/state-machine/replicated', 'ReplicatedOptions'],
+    ['reference/embedding', 'option', 'server/src/embed/state-machine/replicated', 'SnapshotOptions', 'snapshots.'],
   ];
 
 /** Returns the documented default of each option in a table. Nested options may have one row per field. */

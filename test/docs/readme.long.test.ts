@@ -1,5 +1,5 @@
 /**
- * Follows the README as a new user would: runs every command and sample verbatim, in order. Needs Linux, iproute2 and
+ * Follows the README and the manual's first pages as a new user would: runs every command and sample verbatim, in order. Needs Linux, iproute2 and
  * access to the npm registry.
  */
 import { execFileSync } from 'node:child_process';
@@ -23,8 +23,12 @@ const EXPECTED: [command: RegExp, expected: { prints?: RegExp; exitCode?: number
   [/^(mkdir|npm (ci|init|install))\b/, {}],
   [/^npm start$/, { prints: /elect a leader[^]*kill -9[^]*cut off[^]*tour PASSED/, readyOutput: /stays up/ }],
   [/^npm run fundamentals/, { prints: /leader/ }],
+  [/^npm run example:partition$/, { prints: /strong: NoMajority\neventual: two\n/ }],
   [/^npx polder lab$/, { readyOutput: /http:\/\/127\.0\.0\.1:\d+/ }],
   [/^npx polder up /, { prints: /m1 +http:\/\/127\.0\.0\.1:2379/, readyOutput: /stays up/ }],
+  [/^npx polder (put|fail|recover) /, {}],
+  [/^npx polder get greeting$/, { prints: /hello/ }],
+  [/^npx polder status$/, { prints: /leader/ }],
   [/^node lock\.mjs$/, { prints: /^fencing token \d+\n$/ }],
   [/^node counter\.mjs$/, { prints: /^1\n$/ }],
   [/^npx polder hunt --init$/, { prints: /program +server\.mjs[^]*guarantees\.\nRun it with/ }],
@@ -32,13 +36,14 @@ const EXPECTED: [command: RegExp, expected: { prints?: RegExp; exitCode?: number
 ];
 
 /**
- * Extracts the README's steps. A step is either a code sample or a command. A sample's first line gives its file name.
+ * Extracts a page's steps. A step is either a code sample or a command. A sample's first line gives its file name.
  * Commands come from code blocks and inline code.
  */
 function parseSteps(page: string): Step[] {
   return [...page.matchAll(/^```(\w*)\n(.*?)^```|`((?:npm|npx|node|export) [^`]+)`/gms)].flatMap(
     ([, language, block, inlineCode]): Step[] => {
       const code = block ?? inlineCode ?? '';
+      if (language === 'text') return [];
       if (language === 'js')
         return [{ file: /^\/\/ (\S+)\n/.exec(code)?.[1] ?? expect.fail(`No file name: ${code}`), code }];
       const commands = code.trim().split(/\n| && /);
@@ -46,6 +51,8 @@ function parseSteps(page: string): Step[] {
     },
   );
 }
+
+const readSteps = (page: string): Step[] => parseSteps(readRepoFile(page));
 
 /** Commits the files of this checkout, uncommitted changes included, to a new repository. */
 function commitCheckoutTo(repository: string): void {
@@ -58,7 +65,12 @@ function commitCheckoutTo(repository: string): void {
 }
 
 describe.runIf(canIsolateNetwork)('the README', () => {
-  const steps = parseSteps(readRepoFile('README.md'));
+  // The installation page begins with `npm ci` in the clone, which the README has already run.
+  const steps = [
+    ...readSteps('README.md'),
+    ...readSteps('docs/start/install.md').slice(1),
+    ...readSteps('docs/start/first-cluster.md'),
+  ];
   const gitInstallIndex = steps.findIndex((step) => 'command' in step && step.command.includes('git+'));
   let scratchDir: string;
   let terminal: Terminal;

@@ -1,4 +1,4 @@
-/** Checks that the samples in docs/SIMULATION.md fail as described, and pass after the described fixes. */
+/** Checks that the samples in the simulator's guides fail as described, and pass after the described fixes. */
 import { execFile } from 'node:child_process';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import type { AnyScenario } from '../system/stories.test-support.ts';
 
 const folder = join(root, 'test/dist/simulation-guide');
-const guide = readRepoFile('docs/SIMULATION.md');
+const guide = readRepoFile('docs/guides/testing-a-service.md') + readRepoFile('docs/guides/testing-a-protocol.md');
 
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
@@ -102,9 +102,9 @@ describe('the Node service', () => {
     return runNodeTest(cwd, 'server.test.js');
   }
 
-  test('issues a duplicate ticket, with the trace that docs/SCENARIOS.md shows', async () => {
+  test('issues a duplicate ticket, with the trace that docs/reference/scenarios.md shows', async () => {
     const script = (await findViolation()).script.map((step) => JSON.stringify(step)).join(',\n');
-    expect(readRepoFile('docs/SCENARIOS.md')).toContain(`\`\`\`json\n${script}\n\`\`\``);
+    expect(readRepoFile('docs/reference/scenarios.md')).toContain(`\`\`\`json\n${script}\n\`\`\``);
   });
 
   test("fails both of the guide's tests, whose output says how to reproduce the run", async () => {

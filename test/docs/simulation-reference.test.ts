@@ -47,12 +47,12 @@ function parseTable(page: string, heading: string): Map<string, string> {
 }
 
 test.each([
-  ['ScenarioOptions', `${VERIFICATION}/simulation/search/spec.ts`, 'SCENARIOS', 'Options of a scenario'],
-  ['SimulateOptions', `${TESTING}/runner/simulate.ts`, 'SCENARIOS', 'Run a scenario'],
-  ['ExplorationBounds', `${VERIFICATION}/explore/exploration.ts`, 'SCENARIOS', 'Bounded model checking'],
-  ['ProgramOptions', `${TESTING}/node/program.ts`, 'NODE-PROGRAMS', 'Options'],
-  ['PostgresOptions', `${TESTING}/databases/postgres/postgres.ts`, 'DATABASES', 'PostgreSQL'],
-  ['RedisOptions', `${TESTING}/databases/redis/redis.ts`, 'DATABASES', 'Redis'],
+  ['ScenarioOptions', `${VERIFICATION}/simulation/search/spec.ts`, 'reference/scenarios', 'Options of a scenario'],
+  ['SimulateOptions', `${TESTING}/runner/simulate.ts`, 'reference/scenarios', 'Run a scenario'],
+  ['ExplorationBounds', `${VERIFICATION}/explore/exploration.ts`, 'reference/scenarios', 'Bounded model checking'],
+  ['ProgramOptions', `${TESTING}/node/program.ts`, 'reference/node-programs', 'Options'],
+  ['PostgresOptions', `${TESTING}/databases/postgres/postgres.ts`, 'guides/testing-with-databases', 'PostgreSQL'],
+  ['RedisOptions', `${TESTING}/databases/redis/redis.ts`, 'guides/testing-with-databases', 'Redis'],
 ])('the manual lists %s with their defaults', (name, file, page, heading) => {
   const options = parseOptions(file, name);
   const table = parseTable(page, heading);
@@ -68,12 +68,15 @@ test("the simulator's README has every value of --protocol", () => {
   expect(listedProtocols.toSorted()).toEqual(Object.keys(SEARCHES).toSorted());
 });
 
-test.each(['SIMULATION', 'SCENARIOS', 'NODE-PROGRAMS', 'DATABASES'])(
-  'every simulator function shown in docs/%s.md is exported by @polder/testing',
-  (page) => {
-    const [pageText = ''] = readRepoFile(`docs/${page}.md`).split("## Polder's own protocols");
-    const calledNames = [...pageText.matchAll(/(?<![\w.])(\w+)(?:\.\w+)?\(/g)].map(([, name = '']) => name);
-    expect(calledNames.filter((name) => name in simulation && !(name in testing))).toEqual([]);
-    expect(pageText).not.toContain("from '@polder/core");
-  },
-);
+test.each([
+  'guides/testing-a-service',
+  'guides/testing-a-protocol',
+  'reference/scenarios',
+  'reference/node-programs',
+  'guides/testing-with-databases',
+])('every simulator function shown in docs/%s.md is exported by @polder/testing', (page) => {
+  const [pageText = ''] = readRepoFile(`docs/${page}.md`).split("## Polder's own protocols");
+  const calledNames = [...pageText.matchAll(/(?<![\w.])(\w+)(?:\.\w+)?\(/g)].map(([, name = '']) => name);
+  expect(calledNames.filter((name) => name in simulation && !(name in testing))).toEqual([]);
+  expect(pageText).not.toContain("from '@polder/core");
+});

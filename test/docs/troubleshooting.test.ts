@@ -1,4 +1,4 @@
-/** Checks that docs/TROUBLESHOOTING.md has a row for each error code, and that each row matches the source. */
+/** Checks that docs/reference/errors.md has a row for each error code, and that each row matches the source. */
 
 import { listRepositoryPaths, readRepoFile } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
@@ -57,7 +57,7 @@ const codes = new Set(
   ),
 );
 
-const rows = [...readRepoFile('docs/TROUBLESHOOTING.md').matchAll(/^\| `([A-Z]\w+)` \| (.+) \| .+ \|$/gm)].map(
+const rows = [...readRepoFile('docs/reference/errors.md').matchAll(/^\| `([A-Z]\w+)` \| (.+) \| .+ \|$/gm)].map(
   ([, code = '', message = '']) => ({ code, message }),
 );
 

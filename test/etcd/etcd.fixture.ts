@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 /**
  * Flags that are dropped. Each one either asks for what Polder does by default, or concerns only etcd's own files.
- * docs/ETCD.md lists them.
+ * docs/reference/etcd.md lists them.
  */
 const IGNORED_FLAGS = new Set([
   '--enable-v2',

@@ -1,5 +1,5 @@
 /**
- * Notes on how Polder compares with etcd 3.4 to 3.6. `test/docs/etcd-page.test.ts` generates docs/ETCD.md from them.
+ * Notes on how Polder compares with etcd 3.4 to 3.6. `test/docs/etcd-page.test.ts` generates docs/reference/etcd.md from them.
  * Tests fail if an RPC, a field or a flag is missing here.
  */
 export type Verdict = 'same' | 'different' | 'absent' | 'only Polder';
@@ -26,7 +26,7 @@ export const RPCS: readonly Note[] = [
   [
     'Cluster.MemberAdd',
     'different',
-    'A voter is first added as a learner, and votes once it has caught up ([why](MEMBERSHIP.md#what-etcd-does-differently))',
+    'A voter is first added as a learner, and votes once it has caught up ([why](../operations/membership.md#what-etcd-does-differently))',
   ],
   ['Cluster.MemberUpdate', 'different', 'One peer URL per member. Its scheme must be that of the other members'],
   ['Maintenance.Status', 'same', 'With authentication on, clients must log in, as in etcd 3.5.28 and later'],
@@ -54,7 +54,7 @@ export const RPCS: readonly Note[] = [
   [
     'Maintenance.Snapshot',
     'different',
-    'The backup has Polder’s format. `polder snapshot export` [converts it](BACKUP.md#export-to-etcd) for etcd',
+    'The backup has Polder’s format. `polder snapshot export` [converts it](../operations/backup.md#export-to-etcd) for etcd',
   ],
   ['Maintenance.Downgrade', 'different', 'Always rejected'],
   ['Auth.AuthEnable', 'different', 'Rejected unless `root` would be able to log in'],
@@ -219,7 +219,7 @@ export const FLAGS: readonly Note[] = [
   [
     'heartbeat-interval election-timeout',
     'different',
-    'Use [`timing`](CONFIGURATION.md#timing) in the `--config` file',
+    'Use [`timing`](configuration.md#timing) in the `--config` file',
   ],
   ['warning-unary-request-duration warning-apply-duration', 'different', 'Use `--slow-request-ms`'],
   ['pre-vote strict-reconfig-check enable-grpc-gateway', 'absent', 'These features are always enabled'],
@@ -227,7 +227,7 @@ export const FLAGS: readonly Note[] = [
   [
     'auto-tls peer-auto-tls self-signed-cert-validity',
     'absent',
-    'Nobody could verify such certificates. [Create a CA](SECURITY.md#tls)',
+    'Nobody could verify such certificates. [Create a CA](../operations/security.md#tls)',
   ],
   ['client-crl-file peer-crl-file auth-token', 'same'],
   ['auth-token-ttl host-whitelist max-concurrent-streams', 'same'],
@@ -240,7 +240,7 @@ export const FLAGS: readonly Note[] = [
     'absent',
   ],
   ['discovery discovery-srv discovery-srv-name discovery-proxy discovery-fallback', 'absent', 'Use `--members`'],
-  ['force-new-cluster', 'absent', '[Restore a backup](BACKUP.md#restore) into a new cluster'],
+  ['force-new-cluster', 'absent', '[Restore a backup](../operations/backup.md#restore) into a new cluster'],
   ['enable-v2 v2-deprecation enable-v2v3 proxy', 'absent', 'They are for v2'],
   [
     'snapshot-count snapshot-catchup-entries max-snapshots max-wals wal-dir backend-batch-interval backend-batch-limit ' +
@@ -252,7 +252,7 @@ export const FLAGS: readonly Note[] = [
   [
     'initial-corrupt-check corrupt-check-time compact-hash-check-enabled compact-hash-check-time',
     'absent',
-    'Members always [compare their hashes](OPERATIONS.md#compare-members)',
+    'Members always [compare their hashes](../operations/disks.md#compare-members)',
   ],
   [
     'grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout socket-reuse-port ' +
@@ -265,7 +265,7 @@ export const FLAGS: readonly Note[] = [
     'absent',
     'Logs are JSON lines on standard output',
   ],
-  ['enable-distributed-tracing', 'absent', 'See [tracing](MONITORING.md#tracing)'],
+  ['enable-distributed-tracing', 'absent', 'See [tracing](../operations/monitoring.md#tracing)'],
   [
     'config cluster members join data breakable consensus storage quota-bytes max-connections max-watches slow-request-ms ' +
       'auto-replace replace trust-log event-log stop-with-stdin signing-key-file public-keys-file',

@@ -44,7 +44,7 @@ describe('the source tree', () => {
 
 /**
  * The layers of each package, from top to bottom. A folder may import only from the layers below its own. See
- * docs/ARCHITECTURE.md.
+ * docs/internals/architecture.md.
  */
 const LAYERS = {
   core: [['verification'], ['driver', 'registers'], ['log', 'kv'], ['clocks', 'consensus'], ['world'], ['base']],
@@ -75,8 +75,10 @@ describe.each(Object.entries(LAYERS))('the folders of %s', (name, layers) => {
     expect(productionFiles.filter((path) => findLayer(path) < 0)).toEqual([]);
   });
 
-  test('are listed in docs/ARCHITECTURE.md with their layers', () => {
-    const [, table = ''] = readRepoFile('docs/ARCHITECTURE.md').split(`\`packages/${name}/src\`, highest row first:`);
+  test('are listed in docs/internals/architecture.md with their layers', () => {
+    const [, table = ''] = readRepoFile('docs/internals/architecture.md').split(
+      `\`packages/${name}/src\`, highest row first:`,
+    );
     const documentedRows = [...(table.split('\n\n')[1] ?? '').matchAll(/^\| (\d) \| `(\w+)` \|/gm)];
     expect(documentedRows.map(([, row, folder]) => `${row} ${folder}`)).toEqual(
       layers.flatMap((row, index) => row.map((folder) => `${index + 1} ${folder}`)),
@@ -122,8 +124,8 @@ describe('the SPECs', () => {
 describe('dependencies', () => {
   const manifests = repoPaths.filter((path) => /^(packages\/[^/]+\/|scripts\/node\/)?package\.json$/.test(path));
 
-  test('every dependency of every package is listed in docs/DEPENDENCIES.md', () => {
-    const documentation = readRepoFile('docs/DEPENDENCIES.md');
+  test('every dependency of every package is listed in docs/internals/dependencies.md', () => {
+    const documentation = readRepoFile('docs/internals/dependencies.md');
     const missing = manifests.flatMap((path) => {
       const manifest = JSON.parse(readRepoFile(path)) as Record<string, Record<string, string> | undefined>;
       return ['dependencies', 'devDependencies', 'optionalDependencies', 'peerDependencies']

@@ -1,5 +1,5 @@
 /**
- * The script that `deploy.long.test.ts` runs on simulated hosts. In `hosts` mode it runs the commands of docs/DEPLOY.md. In
+ * The script that `deploy.long.test.ts` runs on simulated hosts. In `hosts` mode it runs the commands of docs/operations/deployment.md. In
  * `containers` mode it starts members with the environment of examples/deploy/kubernetes.yaml.
  */
 import { readFileSync } from 'node:fs';
@@ -17,7 +17,11 @@ console.log('all steps passed');
 process.exit();
 
 async function deployOnHosts([first, , third]: readonly [Shell, Shell, Shell]): Promise<void> {
-  for (const { introText, commands } of readDocSteps('DEPLOY.md', '\n## Three hosts', '\n## Containers')) {
+  for (const { introText, commands } of readDocSteps(
+    'operations/deployment.md',
+    '\n## Three hosts',
+    '\n## Containers',
+  )) {
     console.log(`${introText}\n`);
     const outputs = /every host/i.test(introText)
       ? await runOnAllHosts((name) => commands.replace('NAME=m1', `NAME=${name}`))

@@ -15,7 +15,7 @@ const hosts = (await startHosts(process.argv[2] ?? '', 5)) as [Shell, Shell, She
 const [m1, m2, m3, m4, m5] = hosts;
 const initialHosts = [m1, m2, m3];
 const [installStep, certificatesStep, configStep, systemdUnitStep, startStep, readinessStep, userStep, backupStep] =
-  readDocSteps('DEPLOY.md', '\n## Three hosts', '\n### 7.').map(({ commands }) => commands) as [
+  readDocSteps('operations/deployment.md', '\n## Three hosts', '\n### 7.').map(({ commands }) => commands) as [
     string,
     string,
     string,
@@ -66,7 +66,7 @@ for prefix in jobs/ old/; do $as_root role grant-permission jobs readwrite $pref
 await startLoad();
 
 logPhase('A rolling upgrade, with the old and the new version as leaders, and a rollback');
-const upgradeStep = readSingleStep('OPERATIONS.md', '\n## Rolling upgrade', '\n## Limits');
+const upgradeStep = readSingleStep('operations/upgrades.md', '\n## Rolling upgrade', '\n## From');
 const switchVersion = (shell: Shell, version: string): Promise<void> =>
   runOn([shell], useClientPort(upgradeStep, shell).replace('VERSION=main', `VERSION=${version}`));
 await switchVersion(m2, 'main');
@@ -101,7 +101,7 @@ await runOn([m1], backupStep);
 
 logPhase('A new member, a replaced one, and a removed one');
 const [prepareStep, joinStep, addStep, replaceStep, removeStep] = readDocSteps(
-  'MEMBERSHIP.md',
+  'operations/membership.md',
   '\n## Hosts with systemd',
   '\n## Move',
 ).map(({ commands }) => commands) as [string, string, string, string, string];
@@ -120,12 +120,12 @@ const certificateSerialCommand =
   'openssl s_client -connect 10.0.0.1:2379 < /dev/null 2> /dev/null | openssl x509 -noout -serial';
 await runOn(
   [m1],
-  `before=$(${certificateSerialCommand})\n${readSingleStep('SECURITY.md', '\n### Replace certificates', '\n### Revoked')}\n[ "$before" != "$(${certificateSerialCommand})" ]`,
+  `before=$(${certificateSerialCommand})\n${readSingleStep('operations/security.md', '\n### Replace certificates', '\n### Revoked')}\n[ "$before" != "$(${certificateSerialCommand})" ]`,
 );
 
 logPhase('A restored backup');
 await stopLoadAndVerify();
-const [copyStep, restoreStep] = readDocSteps('BACKUP.md', '\n## Restore', '\n### Revisions').map(
+const [copyStep, restoreStep] = readDocSteps('operations/backup.md', '\n## Restore', '\n### Revisions').map(
   ({ commands }) => commands,
 ) as [string, string];
 await runOn([m1], `systemctl start polder-backup\n${copyStep}`);
@@ -145,7 +145,7 @@ await runOn([m1], `${LOAD_COMMAND} fill\npolder status ${LOGIN}`);
 await runOn(
   [m1],
   `export POLDER_USER=root POLDER_PASSWORD=$(cat /etc/polder/root-password)
-${readSingleStep('OPERATIONS.md', '\n**To get below the quota**', '\n**If the log itself')}
+${readSingleStep('operations/disks.md', '\n**To get below the quota**', '\n**If the log itself')}
 until polder put jobs/after-the-quota 1; do sleep 1; done
 unset POLDER_USER POLDER_PASSWORD`,
 );
@@ -153,7 +153,7 @@ unset POLDER_USER POLDER_PASSWORD`,
 logPhase('A lost password');
 await runOn(
   [m1],
-  `rm /etc/polder/root-password\n${readSingleStep('SECURITY.md', "\n### When root's password", '\n## Web pages')}`,
+  `rm /etc/polder/root-password\n${readSingleStep('operations/security.md', "\n### When root's password", '\n## Web pages')}`,
 );
 await runOn(
   [m1],

@@ -1,4 +1,4 @@
-/** Checks that docs/COMMANDS.md is up to date. `npm run commands` regenerates the page from the CLI help. */
+/** Checks that docs/reference/commands.md is up to date. `npm run commands` regenerates the page from the CLI help. */
 import { Command, Help, type Option } from 'commander';
 import { expect, test } from 'vitest';
 import { CONNECTION_FLAGS_HEADING, HELP_LAYOUT } from './command-help.ts';
@@ -6,7 +6,7 @@ import { EXIT_CODE_HELP } from './exit-code.ts';
 import { buildProgram } from './program.ts';
 import { addMemberFlags } from './serve/program.ts';
 
-const PAGE = '../../../docs/COMMANDS.md';
+const PAGE = '../../../docs/reference/commands.md';
 const WIDTH_COLUMNS = 110;
 /** A flag with identical text in at least this many commands is documented only once. */
 const COMMON_FLAG_MIN_COMMANDS = 4;
@@ -58,7 +58,7 @@ function isGroup(command: Command): boolean {
 
 const optionKey = ({ flags, description }: Option): string => `${flags} ${description}`;
 const allOptions = withSubcommands(program).flatMap(({ options }) => options);
-/** The flags that configure a member. docs/CONFIGURATION.md describes them. */
+/** The flags that configure a member. docs/reference/configuration.md describes them. */
 const settings = addMemberFlags(new Command()).options.map(optionKey);
 const isConnectionFlag = ({ helpGroupHeading }: Option): boolean => helpGroupHeading === CONNECTION_FLAGS_HEADING;
 const isSetting = (option: Option): boolean => settings.includes(optionKey(option));
@@ -138,7 +138,7 @@ function anchor(heading: string): string {
 }
 
 function formatSection(command: Command, commandByExitCodes: Map<string, string>): string {
-  const note = startsMember(command) ? ' `SETTINGS` are the [settings of a member](CONFIGURATION.md).' : '';
+  const note = startsMember(command) ? ' `SETTINGS` are the [settings of a member](configuration.md).' : '';
   const help = formatHelp(command, commandByExitCodes);
   const helpBlock = help.includes('\n') ? codeBlock(help) : `\`${help}\`\n`;
   return `### ${fullName(command)}\n\n${formatSentence(command.description())}${note}\n\n${helpBlock}`;
@@ -177,6 +177,6 @@ function renderCommandsPage(): string {
   ].join('\n');
 }
 
-test('docs/COMMANDS.md matches the CLI help (if not, run: npm run commands)', async () => {
+test('docs/reference/commands.md matches the CLI help (if not, run: npm run commands)', async () => {
   await expect(renderCommandsPage()).toMatchFileSnapshot(PAGE);
 });

@@ -1,5 +1,5 @@
 /**
- * Follows the "When the store is full" runbook in docs/QUEUE-OPERATIONS.md, with real members and the quota scaled down
+ * Follows the "When the store is full" runbook in docs/operations/queues.md, with real members and the quota scaled down
  * by a factor of 1,024.
  */
 import { execFile } from 'node:child_process';
@@ -15,7 +15,7 @@ import { expect, onTestFinished, test } from 'vitest';
 const SCALE = 1_024;
 const QUOTA_BYTES = 2 ** 31 / SCALE;
 const PADDING = 'v'.repeat(1_000);
-const [, runbook = ''] = readRepoFile('docs/QUEUE-OPERATIONS.md').split('\n## When the store is full\n');
+const [, runbook = ''] = readRepoFile('docs/operations/queues.md').split('\n## When the store is full\n');
 
 /** Returns the runbook command that begins with `prefix`. */
 function findCommand(prefix: string): string {

@@ -1,5 +1,5 @@
 /**
- * Generates the option tables in docs/RESILIENCE.md from the policies' doc comments. To update them, run
+ * Generates the option tables in docs/reference/resilience.md from the policies' doc comments. To update them, run
  * `npm run commands`.
  */
 
@@ -20,7 +20,7 @@ import { SERVICE_DEFAULTS } from './service/service.ts';
 import { TELEMETRY_DEFAULTS } from './telemetry/opentelemetry.ts';
 import { TIMEOUT_DEFAULTS } from './timeout/timeout.ts';
 
-const PAGE = 'docs/RESILIENCE.md';
+const PAGE = 'docs/reference/resilience.md';
 const [START_MARKER, END_MARKER] = ['<!-- options -->\n', '<!-- /options -->\n'];
 
 /** For each policy: its factory function, source file, options interface and default values. */
@@ -93,7 +93,7 @@ test.each(POLICIES)('the doc comments of %s cover every option and its default',
   }
 });
 
-test('docs/RESILIENCE.md is up to date with the policy options (if not, run: npm run commands)', async () => {
+test('docs/reference/resilience.md is up to date with the policy options (if not, run: npm run commands)', async () => {
   const sections = POLICIES.map(([name, file, interfaceName]) => {
     const source = readRepoFile(`packages/resilience/src/${file}.ts`);
     const rows = parseOptions(source, interfaceName).map(

@@ -22,7 +22,7 @@ export function listRepositoryPaths(folder: string = root): string[] {
 
 /** The Markdown files that users read: those in the root, the manual, and the READMEs in packages. */
 export function documentationPages(): string[] {
-  return listRepositoryPaths().filter((path) => /^([^/]+|docs\/[^/]+|packages\/.+\/README)\.md$/.test(path));
+  return listRepositoryPaths().filter((path) => /^([^/]+|docs\/.+|packages\/.+\/README)\.md$/.test(path));
 }
 
 export function readRepoFile(path: string): string {

@@ -30,7 +30,7 @@ const EVENTS_PER_SLICE = 5_000;
 export function addPlan(program: Command, terminal: Terminal): void {
   const command = program
     .command('plan')
-    .argument('[file]', 'JSON plan file; see docs/REGISTERS.md (default: an example with three regions)')
+    .argument('[file]', 'JSON plan file; see docs/guides/planning-levels.md (default: an example with three regions)')
     .description('predict latency, staleness and availability of registers at each consistency level')
     .option(
       '--seed <n>',

@@ -1,4 +1,4 @@
-/** Checks that test/etcd/notes.ts covers every flag of `polder serve`. docs/ETCD.md is generated from those notes. */
+/** Checks that test/etcd/notes.ts covers every flag of `polder serve`. docs/reference/etcd.md is generated from those notes. */
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
 import { FLAGS, listNames } from '../../../../test/etcd/notes.ts';

@@ -1,5 +1,5 @@
 /**
- * Generates docs/CONFIGURATION.md from the flags and fields of `polder serve` (run `npm run commands`). Some defaults
+ * Generates docs/reference/configuration.md from the flags and fields of `polder serve` (run `npm run commands`). Some defaults
  * are private to the server or core package. Each of those packages checks its own defaults in
  * `documented-defaults.test.ts`.
  */
@@ -82,7 +82,7 @@ test('the defaults stated in the CLI help match the actual defaults', () => {
   ).toEqual(actualDefaults);
 });
 
-test('docs/CONFIGURATION.md is up to date (if not, run: npm run commands)', async () => {
+test('docs/reference/configuration.md is up to date (if not, run: npm run commands)', async () => {
   const headers = ['flag<br>variable<br>field', 'meaning', 'default', 'must match on all members', 'in etcd'];
   const sections = Object.entries(SECTIONS).map(([heading, notes]) => {
     const rows = Object.entries(notes).map(([field, note]) => buildRow(field, note));
@@ -129,5 +129,5 @@ If leaders change although no member fails, set \`heartbeatUs\` to the longest r
 
 The price is a longer pause when the leader stops responding: 6 s in the same test.
 `;
-  await expect(page).toMatchFileSnapshot('../../../../docs/CONFIGURATION.md');
+  await expect(page).toMatchFileSnapshot('../../../../docs/reference/configuration.md');
 });

@@ -72,7 +72,7 @@ function makeDataDirectory(path: string): void {
   }
 }
 
-/** Creates an error whose message includes the error code, so that users can look it up in docs/TROUBLESHOOTING.md. */
+/** Creates an error whose message includes the error code, so that users can look it up in docs/reference/errors.md. */
 export function memberError(summary: string, error: unknown): CommandError {
   const code = errorCode(error);
   // The message of a PolderError includes its cause.

@@ -49,7 +49,7 @@ const MEMBER_SETTINGS = {
     flag: '--data <dir>',
     help: 'data directory',
     type: { ...STRING, expected: 'the path of a directory' },
-    manual: { default: 'required', meaning: '[Data directory](OPERATIONS.md#data-directory)' },
+    manual: { default: 'required', meaning: '[Data directory](../operations/members.md#data-directory)' },
   },
   members: {
     flag: '--members <list>',
@@ -74,7 +74,7 @@ const MEMBER_SETTINGS = {
     help: 'wait to be added to a running cluster; --members needs only this member, with its new ID',
     type: BOOLEAN,
     default: false,
-    manual: { meaning: 'Wait to be [added to a running cluster](MEMBERSHIP.md)' },
+    manual: { meaning: 'Wait to be [added to a running cluster](../operations/membership.md)' },
   },
   autoReplace: {
     flag: '--auto-replace',
@@ -83,7 +83,7 @@ const MEMBER_SETTINGS = {
     manual: {
       sameOnAllMembers: 'recommended',
       meaning:
-        '[Rejoin as a new member](MEMBERSHIP.md#a-damaged-log-or-a-lost-directory) whenever the log is damaged or the directory is lost',
+        '[Rejoin as a new member](../operations/membership.md#a-damaged-log-or-a-lost-directory) whenever the log is damaged or the directory is lost',
     },
   },
   replace: {
@@ -97,7 +97,8 @@ const MEMBER_SETTINGS = {
     help: 'vote despite a truncated log, if another voter is lost for good; may lose writes',
     type: BOOLEAN,
     manual: {
-      meaning: 'For one start: [vote despite a truncated log](OPERATIONS.md#bad-disks). May lose acknowledged writes',
+      meaning:
+        'For one start: [vote despite a truncated log](../operations/disks.md#bad-disks). May lose acknowledged writes',
     },
   },
   consensus: {
@@ -105,7 +106,10 @@ const MEMBER_SETTINGS = {
     help: 'consensus protocol, the same on every member; cannot change later',
     memberDefault: 'raft',
     type: oneOf(Object.keys(PROTOCOLS)),
-    manual: { sameOnAllMembers: 'yes', meaning: '`raft`, `paxos` or [`pbft`](PBFT.md). It cannot change later' },
+    manual: {
+      sameOnAllMembers: 'yes',
+      meaning: '`raft`, `paxos` or [`pbft`](../operations/pbft.md). It cannot change later',
+    },
   },
   signingKeyFile: {
     flag: '--signing-key-file <file>',
@@ -138,7 +142,7 @@ const MEMBER_SETTINGS = {
   },
   registers: {
     type: UNVALIDATED,
-    manual: { sameOnAllMembers: 'yes', meaning: '[Register](REGISTERS.md) options: `buckets`, `initial`' },
+    manual: { sameOnAllMembers: 'yes', meaning: '[Register](../guides/registers.md) options: `buckets`, `initial`' },
   },
 } satisfies Settings;
 
@@ -182,7 +186,7 @@ const ADDRESS_SETTINGS = {
     help: 'where to listen for clients, if not at the address in --members, such as http://0.0.0.0:2379',
     type: listOf('a URL such as http://0.0.0.0:2379'),
     manual: {
-      meaning: 'Client bind address, if not [the advertised one](DEPLOY.md#addresses)',
+      meaning: 'Client bind address, if not [the advertised one](../operations/deployment.md#addresses)',
       default: 'from `--members`',
     },
   },
@@ -203,7 +207,9 @@ const ADDRESS_SETTINGS = {
     help: 'origins that may use the store from a browser, such as https://console.example,...; * allows all',
     memberDefault: 'none',
     type: listOf('origins such as https://console.example'),
-    manual: { meaning: 'Origins of [web pages](SECURITY.md#web-pages) that may use the store; `*` allows all' },
+    manual: {
+      meaning: 'Origins of [web pages](../operations/security.md#web-pages) that may use the store; `*` allows all',
+    },
   },
   hostWhitelist: {
     flag: '--host-whitelist <hosts>',
@@ -260,7 +266,10 @@ const CLIENT_SETTINGS = {
     help: 'tokens for clients that log in: simple, or jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m',
     memberDefault: 'simple',
     type: { ...STRING, expected: 'simple, or jwt,sign-method=RS256,priv-key=FILE,…' },
-    manual: { sameOnAllMembers: 'yes', meaning: 'Login tokens: `simple`, or [`jwt,…`](SECURITY.md#signed-tokens)' },
+    manual: {
+      sameOnAllMembers: 'yes',
+      meaning: 'Login tokens: `simple`, or [`jwt,…`](../operations/security.md#signed-tokens)',
+    },
   },
   authTokenTtl: {
     flag: '--auth-token-ttl <seconds>',
@@ -357,7 +366,7 @@ const LOG_SETTINGS = {
     flag: '--event-log <file>',
     help: 'write events with vector clocks to this file, up to 64 MiB, for "polder trace"',
     type: PATH,
-    manual: { meaning: 'File for [events with vector clocks](CAUSALITY.md)' },
+    manual: { meaning: 'File for [events with vector clocks](../guides/event-logs.md)' },
   },
   eventLogBytes: {
     type: integer(1, 'a number of bytes'),

@@ -32,7 +32,7 @@ export interface RegisterResult {
   readonly token: string | null;
 }
 
-/** The leaderless store of a Polder cluster (docs/REGISTERS.md). All methods fail with a `ClientError`. */
+/** The leaderless store of a Polder cluster (docs/guides/registers.md). All methods fail with a `ClientError`. */
 export interface Registers {
   /** `entry` is null if the key is missing or has expired. */
   read(key: string, options?: RegisterReadOptions): Promise<RegisterResult & { readonly entry: RegisterEntry | null }>;

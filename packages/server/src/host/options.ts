@@ -55,7 +55,7 @@ export interface EmbeddedOptions {
   readonly join?: boolean;
   /**
    * If this member's log is damaged or its directory is lost, let it rejoin as a new member under the same name and
-   * address (docs/MEMBERSHIP.md). Only for `startMember`. With this option, a new cluster bootstraps only once all
+   * address (docs/operations/membership.md). Only for `startMember`. With this option, a new cluster bootstraps only once all
    * listed members are running. Default: off.
    */
   readonly autoReplace?: boolean;
@@ -72,7 +72,7 @@ export interface EmbeddedOptions {
   /**
    * The consensus protocol. It must be the same on all members and cannot change later. With "pbft" the membership is
    * fixed and there are no lease reads. "pbft" requires `signing`. It takes four members to tolerate one Byzantine
-   * member (docs/PBFT.md). Default: "raft".
+   * member (docs/operations/pbft.md). Default: "raft".
    */
   readonly consensus?: ProtocolName;
   /**
@@ -109,7 +109,7 @@ export interface EmbeddedOptions {
   readonly slowRequestMs?: number | null;
   /**
    * Records the member's messages and important events, each with a vector clock, in files for `polder trace`
-   * (docs/CAUSALITY.md). This slows the member down, so use it only while investigating.
+   * (docs/guides/event-logs.md). This slows the member down, so use it only while investigating.
    */
   readonly eventLog?: EventLogOptions;
   /** The log level. Logs are written to stdout by pino. Default: "silent". */
@@ -322,7 +322,7 @@ function createPbftSigner(
     return createSigner(network.signingKeys(self.name, names), self, members);
   }
   const why = 'Members that run PBFT sign their messages, so they need keys';
-  throw new PolderError('InvalidOptions', `${why}: set signing (docs/PBFT.md). The member was not started.`);
+  throw new PolderError('InvalidOptions', `${why}: set signing (docs/operations/pbft.md). The member was not started.`);
 }
 
 export function getUrlScheme(certificates: Certificates | null): Scheme {

@@ -1,5 +1,5 @@
 /**
- * Metrics of a member's registers, the leaderless keyspace with per-request consistency levels (docs/MONITORING.md).
+ * Metrics of a member's registers, the leaderless keyspace with per-request consistency levels (docs/reference/metrics.md).
  */
 import { performance } from 'node:perf_hooks';
 import { type HostStatus, LEVELS, type Level, type RegisterRequest } from '@polder/core/registers';

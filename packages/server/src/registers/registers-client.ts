@@ -1,5 +1,5 @@
 /**
- * `member.registers`: a store in which each request chooses its consistency level (docs/REGISTERS.md). A *tag* is the
+ * `member.registers`: a store in which each request chooses its consistency level (docs/guides/registers.md). A *tag* is the
  * timestamp that identifies one version of a key.
  */
 import { argumentChecks, assert, utf8 } from '@polder/core';

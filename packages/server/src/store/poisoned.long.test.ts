@@ -1,5 +1,5 @@
 /**
- * Simulates a bug in the execution of log entries: see docs/TROUBLESHOOTING.md, "Every member stops with the same
+ * Simulates a bug in the execution of log entries: see docs/operations/troubleshooting.md, "Every member stops with the same
  * error".
  */
 import { join } from 'node:path';

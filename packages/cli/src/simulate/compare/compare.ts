@@ -67,5 +67,7 @@ async function loadCustomProtocol(file: string): Promise<ComparedProtocol> {
     typeof contestant.write === 'function' &&
     Array.isArray(contestant.sizes);
   if (hasRequiredFields && contestant.sizes?.length !== 0) return contestant as ComparedProtocol;
-  throw usageError(`${file} must export a \`contestant\` with name, protocol, write and sizes (docs/BENCHMARKS.md).`);
+  throw usageError(
+    `${file} must export a \`contestant\` with name, protocol, write and sizes (docs/reference/benchmarks.md).`,
+  );
 }

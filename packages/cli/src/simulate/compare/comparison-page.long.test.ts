@@ -4,9 +4,9 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { compare } from './compare.ts';
 
-const PAGE = new URL('../../../../../docs/BENCHMARKS.md', import.meta.url);
+const PAGE = new URL('../../../../../docs/reference/benchmarks.md', import.meta.url);
 
-test('docs/BENCHMARKS.md has the figures that polder compare prints (if not, run this test with --update)', async () => {
+test('docs/reference/benchmarks.md has the figures that polder compare prints (if not, run this test with --update)', async () => {
   const directory = temporaryDirectory();
   const printed: string[] = [];
   const terminal = {
@@ -19,6 +19,6 @@ test('docs/BENCHMARKS.md has the figures that polder compare prints (if not, run
   const flags = { with: 'examples/simulation/chain-replication.ts', markdown: true, svg };
   await compare(flags, terminal);
   const page = readFileSync(PAGE, 'utf8').replace(/^\|  \| Raft[^]*?\n(?!\|)/m, `${printed.join('\n').trim()}\n`);
-  await expect(page).toMatchFileSnapshot('../../../../../docs/BENCHMARKS.md');
+  await expect(page).toMatchFileSnapshot('../../../../../docs/reference/benchmarks.md');
   await expect(readFileSync(svg, 'utf8')).toMatchFileSnapshot('../../../../../docs/figures/messages.svg');
 });

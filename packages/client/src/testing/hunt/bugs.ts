@@ -41,7 +41,7 @@ export const RECIPE_BUGS: readonly ClientBug[] = [
     id: 'client-watch-resumes-inside-a-revision',
     description:
       'a program resumes a watch at the next revision before it has seen all changes of the current revision',
-    source: 'docs/CLIENT.md, `isLast`',
+    source: 'docs/guides/store.md, `isLast`',
     injection: { overrideStore: (store) => ({ watch: (...input) => markEveryChangeLast(store.watch(...input)) }) },
   },
   {

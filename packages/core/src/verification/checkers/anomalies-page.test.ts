@@ -22,7 +22,7 @@ interface Example {
 
 function parseExamples(): Example[] {
   const examples: Example[] = [];
-  const [, catalogue = ''] = readRepoFile('docs/CHECKERS.md').split('\n## Anomalies\n');
+  const [, catalogue = ''] = readRepoFile('docs/reference/anomalies.md').split('\n## Anomalies\n');
   for (const section of catalogue.split(/^## /m).slice(1)) {
     for (const part of section.split(/^### /m).slice(1)) {
       const block = /```(\w+)( \w+)?\n([^`]*)```/.exec(part);
@@ -80,7 +80,7 @@ function findAnomalies({ section, name, causalModel }: Example, operations: read
   }
 }
 
-describe('the anomalies in docs/CHECKERS.md', () => {
+describe('the anomalies in docs/reference/anomalies.md', () => {
   test('the page explains every transaction anomaly', () => {
     const names = parseExamples()
       .filter(({ section }) => section === 'Transactions')

@@ -153,6 +153,7 @@ describe.each(clusterLessons.map((lesson) => [lesson.id, lesson] as const))('the
       const stepText = [toPlainText(step.caption), step.question.prompt, toPlainText(step.explanation)].join(' ');
       const { replicas } = ringShapes(end, computeLayout(recording.memberCount, PICTURE_SIZES[2]));
       if (/term \d|its term/.test(stepText)) expect(replicas[0]?.term, 'Set showsTerms').toMatch(/^term/);
+      if (/ballot/.test(stepText)) expect(replicas[0]?.term).toMatch(/^ballot/);
       const lostCells = replicas.flatMap(({ cells }) => cells).filter(({ style }) => style === 'lost');
       expect(lostCells.length > 0, 'A write is marked as lost exactly when the text says so').toBe(
         /saved write is lost/.test(stepText),
@@ -267,8 +268,8 @@ test.each(LESSONS)('the lesson $id names a file that exists', ({ source: { file 
   expect(existsSync(new URL(`../../../../../${file}`, import.meta.url)), file).toBe(true);
 });
 
-test('docs/LEARN.md lists the lessons in order', () => {
-  const page = readFileSync(new URL('../../../../../docs/LEARN.md', import.meta.url), 'utf8');
+test('docs/start/lab.md lists the lessons in order', () => {
+  const page = readFileSync(new URL('../../../../../docs/start/lab.md', import.meta.url), 'utf8');
   const table = page.split('| subject |')[1]?.split('\n\n')[0] ?? '';
   expect([...table.matchAll(/`(\w+)`/g)].map(([, id]) => id)).toEqual(LESSONS.map(({ id }) => id));
 });

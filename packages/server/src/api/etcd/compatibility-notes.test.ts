@@ -1,4 +1,4 @@
-/** docs/ETCD.md is generated from compatibility notes. These tests check that the notes cover the whole served API. */
+/** docs/reference/etcd.md is generated from compatibility notes. These tests check that the notes cover the whole served API. */
 import { fromBinary } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
 import { expect, test } from 'vitest';

@@ -151,7 +151,7 @@ function buildStatusResponse(store: Store): StatusResponse {
     storageVersion: ETCD_VERSION.replace(/\d+$/, '0'),
     dbSizeQuota: BigInt(storeStatus.quotaBytes),
     // etcd's downgrade mode is never enabled, because the cluster negotiates its state machine version automatically
-    // (docs/OPERATIONS.md, "Rolling upgrade").
+    // (docs/operations/upgrades.md, "Rolling upgrade").
     downgradeInfo: { enabled: false, targetVersion: '' },
   };
 }

@@ -1,4 +1,4 @@
-/** Serves the registers as JSON (docs/REGISTERS.md, "Over HTTP"). */
+/** Serves the registers as JSON (docs/reference/registers-api.md, "Over HTTP"). */
 import { ANYTHING, createValidator, fields as objectWithFields, type Validator } from '../../base/arguments.ts';
 import { RegisterError, type RegisterErrorCode } from '../../registers/error.ts';
 import type { RegistersClient, RegisterWriteResult } from '../../registers/registers-client.ts';

@@ -1,5 +1,5 @@
 /**
- * Checks the defaults in docs/CONFIGURATION.md against the code. That page is generated from the help text of `polder
+ * Checks the defaults in docs/reference/configuration.md against the code. That page is generated from the help text of `polder
  * serve`, where the defaults are hard-coded.
  */
 import { tableRows } from '@polder/test-support/markdown';
@@ -15,7 +15,7 @@ import { MAX_WATCHES } from '../../store/member-watches.ts';
 import { PBFT_QUOTA_BYTES } from './member.ts';
 
 const MIB = 1024 * 1024;
-const rows = tableRows(readRepoFile('docs/CONFIGURATION.md'));
+const rows = tableRows(readRepoFile('docs/reference/configuration.md'));
 
 test.each([
   ['quotaBytes', `${DEFAULT_QUOTA_BYTES / 1024 / MIB} GiB; ${PBFT_QUOTA_BYTES / MIB} MiB with PBFT`],
@@ -25,7 +25,7 @@ test.each([
   ['watchProgressNotifyInterval', `${PROGRESS_INTERVAL_MS / 60_000}m`],
   ['authTokenTtl', `${DEFAULT_TOKEN_TTL_SECONDS}`],
   ['slowRequestMs', `${SLOW_REQUEST_MS}`],
-])('docs/CONFIGURATION.md states the actual default of %s', (field, actualDefault) => {
+])('docs/reference/configuration.md states the actual default of %s', (field, actualDefault) => {
   const [, , documented] = rows.find(([names]) => names?.endsWith(`\`${field}\``)) ?? [];
   expect(documented).toBe(actualDefault);
 });

@@ -141,7 +141,7 @@ export class Member extends StoreClient {
   readonly #registersMethods: GrpcMethods;
   /** URL for etcd clients and browsers, or null if the member has no client port. */
   readonly clientUrl: string | null;
-  /** A separate keyspace without a leader, in which each request chooses its consistency (docs/REGISTERS.md). */
+  /** A separate keyspace without a leader, in which each request chooses its consistency (docs/guides/registers.md). */
   readonly registers: RegistersClient;
 
   constructor(

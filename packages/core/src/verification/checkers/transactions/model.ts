@@ -3,7 +3,7 @@ import type { ConsistencyVerdict, RecordedOperation } from '../recorded.ts';
 /**
  * The anomalies that a history of transactions can have. G0 to G2 are Adya's phenomena ("Weak consistency", PhD thesis,
  * MIT 1999). The other names, including the `-process` and `-realtime` variants, are Elle's (Kingsbury and Alvaro,
- * "Elle: inferring isolation anomalies from experimental observations", VLDB 2020). docs/CHECKERS.md explains each.
+ * "Elle: inferring isolation anomalies from experimental observations", VLDB 2020). docs/reference/anomalies.md explains each.
  */
 export type Anomaly = (typeof ANOMALIES)[number];
 
