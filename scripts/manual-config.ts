@@ -6,22 +6,13 @@ export interface Site {
   readonly home: string;
   readonly repository: string;
   readonly version: string;
-  /** Maps each page name to its heading. */
-  readonly titles: Readonly<Record<string, string>>;
+  readonly sidebar: readonly { readonly text: string; readonly items: readonly { text: string; link: string }[] }[];
 }
 
-/** The order of the sidebar. Pages that are not listed here come last. */
-const SECTIONS = {
-  'Use a cluster': 'CLIENT QUEUES REGISTERS EMBEDDING SQLITE SQLITE-ORMS RESILIENCE MIGRATING',
-  'Run a cluster': 'DEPLOY OPERATIONS CONFIGURATION SECURITY MONITORING TROUBLESHOOTING MEMBERSHIP BACKUP ETCD PBFT',
-  'Test distributed code': 'SIMULATION SCENARIOS NODE-PROGRAMS DATABASES GALLERY CHECKERS MAELSTROM CAUSALITY',
-  'Learn and look up': 'FUNDAMENTALS LEARN GLOSSARY COMMANDS BENCHMARKS CHANGELOG',
-  'Work on Polder': 'CONTRIBUTING ARCHITECTURE TESTING DEPENDENCIES',
-};
-
-/** Makes tables about as wide as they are on GitHub. */
+/** Makes tables about as wide as they are on GitHub, and keeps drawings readable in the dark theme. */
 const STYLE = `html .VPDoc.has-aside .container .content .content-container { max-width: none }
-html .vp-doc :is(th, td) { padding: 6px 10px }`;
+html .vp-doc :is(th, td) { padding: 6px 10px }
+html.dark .vp-doc img { background: white; border-radius: 8px }`;
 
 /** The part of markdown-it that is used here. */
 interface Markdown {
@@ -29,20 +20,7 @@ interface Markdown {
   readonly renderer: { rules: Record<string, (tokens: { content: string }[], index: number) => string> };
 }
 
-function buildSidebar(titles: Site['titles']) {
-  const sections = Object.entries(SECTIONS).map(([text, names]) => ({ text, names: names.split(' ') }));
-  const unlistedPages = Object.keys(titles).filter(
-    (name) => name !== 'index' && !sections.some(({ names }) => names.includes(name)),
-  );
-  return [...sections, { text: 'More', names: unlistedPages }]
-    .map(({ text, names }) => ({
-      text,
-      items: names.filter((name) => name in titles).map((name) => ({ text: titles[name], link: `/${name}` })),
-    }))
-    .filter(({ items }) => items.length > 0);
-}
-
-export function createConfig({ home, repository, version, titles }: Site): object {
+export function createConfig({ home, repository, version, sidebar }: Site): object {
   const { pathname } = new URL(home);
   return {
     title: 'Polder',
@@ -65,11 +43,12 @@ export function createConfig({ home, repository, version, titles }: Site): objec
     },
     themeConfig: {
       nav: [
+        { text: 'API', link: '/reference/api' },
         { text: 'Lab', link: home, target: '_self' },
         { text: 'Source', link: repository },
-        { text: version, link: '/CHANGELOG' },
+        { text: version, link: '/changelog' },
       ],
-      sidebar: buildSidebar(titles),
+      sidebar,
       search: { provider: 'local' },
       outline: [2, 3],
     },

@@ -41,6 +41,7 @@ jobs:
       - run: npm run site
         env: { CHROMIUM_PATH: /usr/bin/google-chrome }
       - run: npm run manual
+        env: { CHROMIUM_PATH: /usr/bin/google-chrome }
       - uses: actions/upload-pages-artifact@v3
         with: { path: dist/site }
 

@@ -1,12 +1,12 @@
 /** Checks the metadata and docs of a release. `test/release/installed.long.test.ts` packs and installs the packages. */
 import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { withoutCodeBlocks } from '@polder/test-support/markdown';
 import { readRepoFile, root } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { copyPages } from '../../scripts/manual.ts';
+import { copyPages, parseSidebar } from '../../scripts/manual.ts';
 import { addRepositoryLinks, PACKAGES } from '../../scripts/pack.ts';
 import { readRepository, rewriteLinks } from '../../scripts/repository.ts';
 
@@ -52,7 +52,7 @@ test("the deployment examples use this version's image, and pull it only if it i
     for (const container of containers)
       expect(container).toMatchObject({ image: `polder:${version}`, imagePullPolicy: 'IfNotPresent' });
   }
-  expect(readRepoFile('docs/DEPLOY.md')).toContain(`-t polder:${version} .`);
+  expect(readRepoFile('docs/operations/deployment.md')).toContain(`-t polder:${version} .`);
 });
 
 test('no two Compose services build the same tag', () => {
@@ -100,11 +100,23 @@ test.each(PACKAGES)('the published package %s names its repository, and its READ
   expect(links.filter((link) => !link.startsWith('https://'))).toEqual([]);
 });
 
-test('the website includes every linked page and image, and links to the repository for other files', () => {
+test('the website includes every linked page and image, and links to the repository and its own lab', () => {
   const folder = temporaryDirectory();
-  const titles = copyPages(folder, REPOSITORY);
-  expect(titles).toMatchObject({ index: 'Polder', CONFIGURATION: 'Configuration' });
-  const links = Object.keys(titles).flatMap((name) => extractLinks(readFileSync(join(folder, `${name}.md`), 'utf8')));
+  const pages = copyPages(folder, REPOSITORY, 'https://pages.example/name/');
+  const readPage = (page: string) => readFileSync(join(folder, page), 'utf8');
+  const links = pages.flatMap((page) =>
+    extractLinks(readPage(page)).map((link) => (/^https?:/.test(link) ? link : join(folder, dirname(page), link))),
+  );
   expect(links).toContain(`${REPOSITORY.url}/blob/abc/test/etcd/README.md`);
-  expect(links.filter((link) => !/^https?:/.test(link) && !existsSync(join(folder, link)))).toEqual([]);
+  expect(links.filter((link) => !link.startsWith('https://') && !existsSync(link))).toEqual([]);
+  expect(readPage('start/fundamentals.md')).toContain('](https://pages.example/name/#lessons/partition)');
+});
+
+test('the sidebar of the website begins with what Polder is, and lists every page once', () => {
+  const folder = temporaryDirectory();
+  const pages = copyPages(folder, REPOSITORY, 'https://pages.example/name/');
+  const sidebar = parseSidebar(readFileSync(join(folder, 'index.md'), 'utf8'));
+  const listedPages = sidebar.flatMap(({ items }) => items.map(({ link }) => `${link.slice(1)}.md`));
+  expect(listedPages[0]).toBe('start/what-is-polder.md');
+  expect(['index.md', ...listedPages].toSorted()).toEqual(pages.toSorted());
 });
