@@ -6,7 +6,7 @@ import { SUBJECTS } from './commands.ts';
 import type { LocksRow } from './locks.ts';
 import type { QueueMetrics, QueuesReport } from './queues.ts';
 import type { WatchesRow } from './watches.ts';
-import { MAX_BYTES_READ_WITH_16_WORKERS, MAX_HISTORY_BYTES, type WorkersRow } from './workers.ts';
+import type { WorkersRow } from './workers.ts';
 
 type Table = readonly (readonly string[])[];
 
@@ -16,7 +16,6 @@ const WORKERS_HEADER = [
   'polder/s',
   'bullmq/s',
   'ratio',
-  'target',
   'CPU µs: workers',
   'members',
   'kB read',
@@ -69,7 +68,7 @@ function buildQueueTables({ subjects, workers, rows, backlog }: QueuesReport): T
   ];
 }
 
-function formatWorkersRow({ workers, concurrency, groups, jobMs, target, measured, ratios }: WorkersRow): string[] {
+function formatWorkersRow({ workers, concurrency, groups, jobMs, measured, ratios }: WorkersRow): string[] {
   const [polder, bullmq] = measured;
   if (polder === undefined) return [];
   const formatKilobytes = (bytes: number | null): string => (bytes === null ? '' : (bytes / 1_000).toFixed(2));
@@ -80,7 +79,6 @@ function formatWorkersRow({ workers, concurrency, groups, jobMs, target, measure
     formatInteger(polder.donePerSecond),
     bullmq === undefined ? '' : formatInteger(bullmq.donePerSecond),
     ratios.length === 0 ? '' : `${median(ratios).toFixed(2)}${range}`,
-    String(target),
     formatInteger(polder.clientCpuUs),
     formatInteger(polder.serverCpuUs),
     formatKilobytes(polder.bytesRead),
@@ -126,8 +124,6 @@ function formatQueueNotes({ redisVersion }: QueuesReport): string[] {
   return [
     polderNote,
     bullmqNote,
-    `Targets for a job of 1 kB: at most ${MAX_BYTES_READ_WITH_16_WORKERS / 1_000} kB read with 16 workers, and ` +
-      `${MAX_HISTORY_BYTES / 1_000} kB of history.`,
     'CPU per job: the worker table counts only processing; the other tables include enqueueing, on client and servers.',
   ];
 }

@@ -7,17 +7,15 @@ import { type BenchOptions, selectNames } from '../options.ts';
 import type { Backlog } from './commands.ts';
 import type { QueueUnderTest } from './compared-queues.ts';
 
-/** `target` is the minimum throughput relative to BullMQ. BullMQ runs every setup without job groups. */
+/** BullMQ runs every setup without job groups. */
 const WORKER_SETUPS = {
-  '1x16': { workers: 1, concurrency: 16, groups: 0, target: 0.7 },
-  '4x4': { workers: 4, concurrency: 4, groups: 0, target: 0.7 },
-  '16x1': { workers: 16, concurrency: 1, groups: 0, target: 0.5 },
-  '50x1': { workers: 50, concurrency: 1, groups: 0, target: 0.2 },
-  keys: { workers: 4, concurrency: 4, groups: 100, target: 0.3 },
+  '1x16': { workers: 1, concurrency: 16, groups: 0 },
+  '4x4': { workers: 4, concurrency: 4, groups: 0 },
+  '16x1': { workers: 16, concurrency: 1, groups: 0 },
+  '50x1': { workers: 50, concurrency: 1, groups: 0 },
+  keys: { workers: 4, concurrency: 4, groups: 100 },
 } as const;
 const JOB_MS = ['0', '10'] as const;
-export const MAX_BYTES_READ_WITH_16_WORKERS = 3_500;
-export const MAX_HISTORY_BYTES = 1_400;
 const FULL_PLAN = { rounds: 3, jobs: 5_000, limitMs: 15_000 } as const;
 const QUICK_PLAN = { rounds: 1, jobs: 3_000, limitMs: 6_000 } as const;
 /** Fresh members need this many rounds until V8 has optimized them. Each later setup gets one. */
