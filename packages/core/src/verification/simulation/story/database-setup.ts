@@ -9,7 +9,7 @@ const CATALOG_ACCESS =
   /\b(?:information_schema|pg_catalog|sqlite_master|sqlite_schema)\b|\bfrom\s+"?pg_|migrations|SequelizeMeta/i;
 /** Matches a query that reads no table, such as one for the server's version or a migration lock. */
 const TABLELESS_QUERY =
-  /^\s*select\s+(?:\*\s+from\s+)?(?:1\b|version\(|current_\w+\(|pg_(?:try_)?advisory_(?:un)?lock\()/i;
+  /^\s*select\s+(?:\*\s+from\s+)?(?![\s\S]*\bfrom\b)(?:1\b|version\(|current_\w+\(|pg_(?:try_)?advisory_(?:un)?lock\()/i;
 const TRANSACTION_CONTROL = /^\s*(?:begin|start transaction|commit)\b/i;
 
 /**
