@@ -15,6 +15,7 @@ import {
 
 /** TypeDoc is not installed in the repository, so these interfaces declare the parts that are used here. */
 interface Comment {
+  readonly summary: readonly object[];
   readonly blockTags: object[];
 }
 
@@ -24,6 +25,8 @@ interface Reflection {
   readonly name: string;
   readonly children?: readonly Reflection[];
   readonly signatures?: readonly Reflection[];
+  readonly extendedTypes?: readonly { readonly reflection?: Reflection }[];
+  inheritedFrom?: object;
   comment?: Comment;
   isDeprecated(): boolean;
 }
@@ -55,6 +58,8 @@ interface TypeDoc {
 
 /** TypeDoc's `ReflectionKind.Class`. */
 const CLASS_KIND = 128;
+/** A member whose key is one of Polder's own symbols. */
+const PRIVATE_SYMBOL = /^\[[A-Z_]+\]$/;
 /** The variable name that the manual's samples use for an instance of each interface. */
 const RECEIVERS: Readonly<Record<string, string>> = {
   Store: 'store',
@@ -114,6 +119,7 @@ export async function buildApiReference(
   application.converter.on('resolveBegin', prune, Number.MIN_SAFE_INTEGER);
   const project = await application.convert();
   if (project === undefined) throw new Error('TypeDoc could not read the declarations. Run npm run build first.');
+  removeInheritance(project);
   addExamples(typedoc, project, listed, manualUrl);
   const urls = new Map<string, string>();
   application.renderer.on('endRender', () => {
@@ -180,13 +186,27 @@ function removeUnlisted(project: Project, listed: readonly Reflection[], { seria
   // The loop also visits the declarations that it adds.
   for (const declaration of needed) {
     const isInternalMember = (member: Reflection): boolean =>
-      member.name === 'constructor'
-        ? !listed.includes(declaration)
-        : declaration.kind === CLASS_KIND && listReferences(member).some(({ name }) => PLUMBING.has(name));
+      (member.name === 'constructor' && !listed.includes(declaration)) ||
+      PRIVATE_SYMBOL.test(member.name) ||
+      (declaration.kind === CLASS_KIND && listReferences(member).some(({ name }) => PLUMBING.has(name)));
     for (const member of declaration.children?.filter(isInternalMember) ?? []) project.removeReflection(member);
     for (const target of listReferences(declaration)) if (!PLUMBING.has(target.name)) needed.add(target);
   }
   for (const declaration of declarations.values()) if (!needed.has(declaration)) project.removeReflection(declaration);
+}
+
+/**
+ * Shows inherited members as a type's own, because many base types are hidden. Also removes the description that a type
+ * has inherited from its base, which TypeDoc marks in no way.
+ */
+function removeInheritance(project: Project): void {
+  const describe = (reflection: Reflection | undefined) => JSON.stringify(reflection?.comment?.summary);
+  const reflections = Object.values(project.reflections);
+  const undescribed = reflections.filter((each) =>
+    each.extendedTypes?.some((base) => describe(base.reflection) === describe(each)),
+  );
+  for (const reflection of undescribed) delete reflection.comment;
+  for (const reflection of reflections) delete reflection.inheritedFrom;
 }
 
 function addExamples(

@@ -1,6 +1,6 @@
 /** Builds the website's manual and API reference. Needs Chromium, and access to the npm registry. */
 import { existsSync, globSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { readEntryPoints } from '../../scripts/api-index.ts';
@@ -36,6 +36,15 @@ describe.skipIf(chromium === null)('the website', () => {
     expect(missing).toEqual([]);
   });
 
+  test('links only to anchors that exist within the API reference', () => {
+    const missing = globSync('api/**/*.html', { cwd: folder }).flatMap((page) =>
+      [...read(page).matchAll(/href="([\w./-]+\.html)#([^"]+)"/g)]
+        .filter(([, file = '', anchor]) => !read(join(dirname(page), file)).includes(`id="${anchor}"`))
+        .map(([link]) => `${page}: ${link}`),
+    );
+    expect(missing).toEqual([]);
+  });
+
   test('draws a diagram on each concept page', () => {
     const pages = globSync('concepts/*.html', { cwd: folder });
     expect(pages).toHaveLength(5);
@@ -54,6 +63,6 @@ describe.skipIf(chromium === null)('the website', () => {
   test('shows options in the API reference, but no deprecated names or plumbing', () => {
     const text = globSync('api/**/*.html', { cwd: folder }).map(read).join();
     expect(text.includes('allowStale')).toBe(true);
-    expect(text.match(/mayBeOld|Deprecated|LmdbStorage/g)).toBeNull();
+    expect(text.match(/mayBeOld|Deprecated|LmdbStorage|MIGRATE_FOLDER/g)).toBeNull();
   });
 });
