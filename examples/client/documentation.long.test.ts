@@ -180,7 +180,7 @@ const signal = AbortSignal.timeout(3_000);
 
 it('the samples for embedded registers and for SQLite backups behave as documented', async () => {
   const [registersSample] = await readSamples('reference/registers-api');
-  const [seatsSample = '', , backupSample = ''] = await readSamples('guides/sqlite');
+  const [seatsSample = '', , , backupSample = ''] = await readSamples('guides/sqlite');
   const outputLines = await runSamples(
     'stores',
     `

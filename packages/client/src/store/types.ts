@@ -13,7 +13,9 @@ export type Span = { readonly prefix: Bytes } | { readonly from: Bytes; readonly
 export type Duration = number | string;
 
 export interface RequestOptions {
+  /** Ends the wait with `Aborted`. A write that was already sent may still take effect. */
   readonly signal?: AbortSignal | undefined;
+  /** The time limit of the call, including its retries. Reads and writes wait for 5 s by default. */
   readonly timeout?: Duration | undefined;
 }
 
@@ -84,7 +86,10 @@ export interface LockHandle extends AsyncDisposable {
   readonly token: number;
   /** Aborted when ownership is lost, or shortly before its lease could expire on the server. */
   readonly signal: AbortSignal;
-  /** The fencing condition. A transaction that includes this condition fails once ownership is lost. */
+  /**
+   * The fencing condition, which is false once ownership is lost. `transact` then throws `Conflict`, and `txn` resolves
+   * with `succeeded: false`.
+   */
   readonly held: Condition;
   release(): Promise<void>;
 }
@@ -405,6 +410,10 @@ export interface BasicStore {
     keyOrSpan: Bytes | Span,
     options?: RequestOptions,
   ): Promise<{ readonly revision: number; readonly deleted: number }>;
+  /**
+   * Atomically runs `then` if all conditions in `when` hold, and `otherwise` if not. A false condition is no error:
+   * check `succeeded` in the result.
+   */
   txn(
     when: readonly Condition[],
     then: readonly Operation[],
@@ -459,8 +468,8 @@ export interface Store extends BasicStore, AsyncDisposable {
   ): AsyncIterable<ReadonlyMap<string, Entry> & { readonly isOld?: boolean }>;
   /**
    * Acquires a lock, in FIFO order. If the process dies, the lock expires `ttl` (default: 10 s) after its last
-   * keep-alive. `timeout` limits the wait, and `timeout: 0` makes the call a try-lock. `holders` defaults to 1, and a
-   * higher value turns the lock into a counting semaphore.
+   * keep-alive. The wait has no limit unless you set `timeout`, after which the call fails with `Timeout`. `timeout: 0`
+   * makes the call a try-lock. `holders` defaults to 1, and a higher value turns the lock into a counting semaphore.
    */
   lock(
     name: string,

@@ -30,7 +30,8 @@ export interface HedgeOptions extends PolicyOptions {
   readonly maxHedges?: number;
   /**
    * The budget for hedged attempts, or null for no limit. The budget's minimum rate, `retriesPerSecond`, is ignored:
-   * hedges need no minimum, because a slow call completes without them. By default, up to 10% of calls are hedged.
+   * hedges need no minimum, because a slow call completes without them. By default, up to 10% of calls are hedged,
+   * after a first burst of about ten.
    */
   readonly budget?: RetryBudget | null;
   /**

@@ -54,7 +54,7 @@ export function adviceFor(code: RegisterErrorCode): string {
     case 'BehindToken':
       return 'This member lacks writes that the session has seen. Try again, or ask the member that served the session before.';
     case 'NotJoined':
-      return 'This member is still joining: it has not heard from enough members within the time limit. Check that they are running and can reach it, or raise timeoutMs.';
+      return 'This member is still joining: it has not heard from enough members within the time limit. Check that they are running and can reach it, or raise the timeout.';
     case 'ClockDrift':
       return 'The clock of this member differs too much from most others. Set the clock, or ask another member.';
     case 'LevelRefused':
