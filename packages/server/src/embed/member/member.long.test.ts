@@ -178,7 +178,6 @@ describe('a member', () => {
         ({ value }) => !clearIntervalSpy.mock.calls.some(([timer]) => timer === value),
       );
     await expect(start(members, 'm1')).rejects.toMatchObject({ code: 'DirectoryLocked' });
-    expect(setIntervalSpy).toHaveBeenCalled();
     expect(leakedTimers()).toEqual([]);
     const failedStart = startMember(
       { dataDirectory: join(directory, 'failed-start') },
@@ -189,6 +188,7 @@ describe('a member', () => {
       },
     );
     await expect(failedStart).rejects.toThrow('injected failure');
+    expect(setIntervalSpy).toHaveBeenCalled();
     expect(leakedTimers()).toEqual([]);
     vi.restoreAllMocks();
     await (await startMember({ dataDirectory: join(directory, 'failed-start') })).close();
