@@ -62,7 +62,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await playUntil(stopLeaderButton(page));
     await page.getByRole('button', { name: 'Cut the network' }).click();
     await playUntil(page.getByText('No side of the cut has a majority'));
-    await page.getByRole('button', { name: /^Give them a bug/ }).waitFor();
+    await page.getByRole('button', { name: /^Add a bug/ }).waitFor();
     const [confirmedBefore] = await readCounters(page);
     await page.locator('.act.main', { hasText: 'Heal the network' }).click();
     await playUntil(page.locator('.score .kept strong', { hasText: new RegExp(`^(?!${confirmedBefore}$)`) }));
