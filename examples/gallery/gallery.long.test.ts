@@ -42,7 +42,9 @@ const FINDINGS: readonly (readonly [name: string, message: RegExp, excerptPatter
 
 const page = readFileSync(join(import.meta.dirname, '../../docs/reference/gallery.md'), 'utf8');
 /** The scenario name and seed count from each row of the "Nothing found" table. The sample is a tenth. */
-const PASSING_SCENARIOS = [...page.matchAll(/^\| .*\]\(\.\.\/\.\.\/examples\/gallery\/(\S+)\.mjs\).* \| (\d+) \|$/gm)].map(
+const PASSING_SCENARIOS = [
+  ...page.matchAll(/^\| .*\]\(\.\.\/\.\.\/examples\/gallery\/(\S+)\.mjs\).* \| (\d+) \|$/gm),
+].map(
   ([, name = '', seeds]) => [name, seedCount({ sample: Math.ceil(Number(seeds) / 10), full: Number(seeds) })] as const,
 );
 
