@@ -98,7 +98,7 @@ const MEMBER_SETTINGS = {
     type: BOOLEAN,
     manual: {
       meaning:
-        'For one start: [vote despite a truncated log](../operations/disks.md#bad-disks). May lose acknowledged writes',
+        'For one start: [vote despite a truncated log](../operations/disks.md#a-truncated-log). May lose acknowledged writes',
     },
   },
   consensus: {
