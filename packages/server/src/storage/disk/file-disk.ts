@@ -5,7 +5,7 @@
 
 import { dirname, join, resolve } from 'node:path';
 import { assert, type Disk, type DiskOperation, type DiskResult, PolderError } from '@polder/core';
-import { INCOMING_FILE, PART_FILE } from '@polder/core/internal';
+import { INCOMING_FILE, isShortage, PART_FILE } from '@polder/core/internal';
 import { classifyError, fatalSystemError, retryRead, toStoreFailure } from '../../base/system-errors.ts';
 import { DirectoryLock, LOCK_FILE } from './directory-lock.ts';
 import { type DirectoryLoss, DirectoryWatch } from './directory-watch.ts';
@@ -54,6 +54,10 @@ interface Handle {
    * failed writeback only through that descriptor.
    */
   isDirty: boolean;
+  /** The length of the file, counting only the writes that succeeded. */
+  sizeBytes: number;
+  /** Whether a write has failed. It may have stored some of its bytes, which must go before the write is repeated. */
+  mayHaveFragment: boolean;
   /** Set only for partial snapshots. */
   room?: RoomChecker;
 }
@@ -257,17 +261,22 @@ export class FileDisk implements Disk {
 
   /**
    * Writes immediately if the file is open and idle, so that the fsync can start while the member does other work.
-   * Returns the number of bytes written. Errors are ignored here, and surface when the rest is written.
+   * Returns the number of bytes written. After a shortage, `#append` tries again. Any other error fails the file.
    */
-  #writeNow(predecessors: Predecessors, { file, bytes }: Append): number {
+  #writeNow(predecessors: Predecessors, operation: Append): number {
+    const { file, bytes } = operation;
     const handle = this.#handles.get(file);
     const isIdle =
       predecessors.every((each) => each === undefined) && !this.#failedFiles.has(file) && this.#lossError === null;
     if (!isIdle || handle?.file.writeNow === undefined || PARTIAL_SNAPSHOT_FILES.includes(file)) return 0;
     handle.isDirty = true;
     try {
-      return handle.file.writeNow(bytes);
-    } catch {
+      const writtenBytes = handle.file.writeNow(bytes);
+      handle.sizeBytes += writtenBytes;
+      return writtenBytes;
+    } catch (error) {
+      if (isShortage(classifyError(error))) handle.mayHaveFragment = true;
+      else this.#failedFiles.set(file, asFailure(operation, error));
       return 0;
     }
   }
@@ -354,6 +363,7 @@ export class FileDisk implements Disk {
         const handle = await this.#open(operation.file, 'existing');
         handle.isDirty = true;
         await this.#retry(() => handle.file.truncate(operation.length));
+        handle.sizeBytes = operation.length;
         return { type: 'done' };
       }
       case 'rename':
@@ -381,8 +391,7 @@ export class FileDisk implements Disk {
     handle.isDirty = true;
     let offset = 0;
     while (offset < bytes.length) {
-      const write = () => handle.file.write(bytes, offset, bytes.length - offset);
-      const { bytesWritten } = await this.#retry(write, !isPartialSnapshot);
+      const bytesWritten = await this.#retry(() => writeAtEnd(handle, bytes, offset), !isPartialSnapshot);
       if (bytesWritten === 0) throw new PolderError('EIO', 'the write made no progress');
       offset += bytesWritten;
     }
@@ -436,8 +445,7 @@ export class FileDisk implements Disk {
       this.#handles.set(name, cached);
       return cached;
     }
-    const file = await this.#retry(() => this.#fileSystem.open(this.#path(name), mode));
-    const handle: Handle = { file, isDirty: false };
+    const handle = await this.#retry(() => openHandle(this.#fileSystem, this.#path(name), mode));
     assert(!this.#handles.has(name), 'operations on one file are serialized');
     this.#handles.set(name, handle);
     this.#directoryWatch.track(name);
@@ -464,6 +472,27 @@ export class FileDisk implements Disk {
   #path(name: string): string {
     return join(this.directory, name);
   }
+}
+
+async function openHandle(fileSystem: FileSystem, path: string, mode: 'append' | 'existing'): Promise<Handle> {
+  const file = await fileSystem.open(path, mode);
+  try {
+    return { file, isDirty: false, sizeBytes: (await file.stat()).size, mayHaveFragment: false };
+  } catch (error) {
+    await file.close();
+    throw error;
+  }
+}
+
+/** Writes some of the bytes from `offset` on, and returns their number. A failed call may be repeated. */
+async function writeAtEnd(handle: Handle, bytes: Uint8Array, offset: number): Promise<number> {
+  const { file, sizeBytes } = handle;
+  if (handle.mayHaveFragment && (await file.stat()).size > sizeBytes) await file.truncate(sizeBytes);
+  handle.mayHaveFragment = true;
+  const { bytesWritten } = await file.write(bytes, offset, bytes.length - offset);
+  handle.mayHaveFragment = false;
+  handle.sizeBytes += bytesWritten;
+  return bytesWritten;
 }
 
 function affectedFiles(operation: DiskOperation): readonly string[] {
