@@ -9,7 +9,7 @@ import { open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { retryRead } from '../../base/system-errors.ts';
-import { writeAt } from '../pages/file-io.ts';
+import { writeAt } from '../../storage/disk/file-io.ts';
 import { corruptDatabaseError } from '../pages/replica.ts';
 
 const HEADER_BYTES = 8;

@@ -10,8 +10,8 @@ import type { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
 import { assert, PolderError } from '@polder/core';
 import { classifyError, fatalSystemError } from '../../base/system-errors.ts';
+import { readAt, writeAt } from '../../storage/disk/file-io.ts';
 import { getSqliteCode, openDatabase, SQLITE } from '../sql/database.ts';
-import { readAt, writeAt } from './file-io.ts';
 import {
   encodeFrames,
   encodeWalHeader,

@@ -2,7 +2,7 @@
  * Tails the shadow database's WAL to find SQLite's commits. The shadow is the private copy on which transactions run.
  */
 import { closeSync, openSync } from 'node:fs';
-import { readAt } from './file-io.ts';
+import { readAt } from '../../storage/disk/file-io.ts';
 import {
   FRAME_HEADER_BYTES,
   FRAME_PAGE_COUNT_OFFSET,

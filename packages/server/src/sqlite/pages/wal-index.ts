@@ -3,7 +3,7 @@
  * (https://www.sqlite.org/walformat.html, section 2). The file uses native byte order. The caller must hold the write
  * lock.
  */
-import { readAt, writeAt } from './file-io.ts';
+import { readAt, writeAt } from '../../storage/disk/file-io.ts';
 import { IS_BIG_ENDIAN, SALTS_BYTES, WAL_VERSION, type WalTail, walChecksum } from './format.ts';
 
 const HEADER_BYTES = 48;

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { closeSync, createReadStream, openSync, readSync, rmSync, statSync, writeSync } from 'node:fs';
+import { closeSync, createReadStream, openSync, readSync, rmSync, statSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
@@ -13,6 +13,7 @@ import { KeyValue } from '@polder/client/generated/mvccpb/kv';
 import { SnapshotDecoder } from '@polder/core';
 import { KvSnapshotInspector, type KvSnapshotSummary, type Lease, type Version } from '@polder/core/kv';
 import { checkArgument, WELL_FORMED_STRING } from '../../base/arguments.ts';
+import { writeAt } from '../disk/file-io.ts';
 import { checkRoom } from '../disk/free-space.ts';
 import { syncDirectory } from '../disk/sync-directory.ts';
 import { readBackup } from './backup.ts';
@@ -49,7 +50,7 @@ export async function writeEtcdFile(backup: string, to: string): Promise<KvSnaps
     const file = openSync(to, 'wx', 0o600);
     isCreated = true;
     try {
-      writeBuckets(new BoltFile((bytes, offset) => writeSync(file, bytes, 0, bytes.length, offset)), {
+      writeBuckets(new BoltFile((bytes, offset) => writeAt(file, bytes, offset)), {
         keys: readItems(locations, versionsFile),
         leases,
         compactRevision: summary.compactRevision,
@@ -80,7 +81,7 @@ async function spoolVersions(backup: string, versionsFile: number) {
     onLease: (lease) => void leases.push(lease),
     onVersion: (version) => {
       const bytes = encodeVersion(version);
-      writeSync(versionsFile, bytes, 0, bytes.length, offset);
+      writeAt(versionsFile, bytes, offset);
       const { modRevision: main, sub, value } = version;
       locations.push({ main, sub, offset, length: bytes.length, isTombstone: value === null });
       offset += bytes.length;
