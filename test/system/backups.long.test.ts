@@ -227,7 +227,10 @@ test.each(Object.entries(KINDS))(
     const cluster = createCluster(kind, 'raft');
     await cluster.restore(await createBackup(kind, 'raft'), ['m1']);
     const path = join(cluster.directory, 'm1', 'identity.json');
-    writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')), backupId: undefined }));
+    writeFileSync(
+      path,
+      JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')), backupId: undefined, checksums: undefined }),
+    );
     await expectNoService(kind, cluster);
   },
 );

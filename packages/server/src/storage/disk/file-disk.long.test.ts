@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
+  appendFileSync,
   chmodSync,
   existsSync,
   mkdirSync,
@@ -13,11 +14,12 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type DiskOperation, type DiskResult, utf8 } from '@polder/core';
+import { crc32c, type DiskOperation, type DiskResult, utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { FileDisk } from './file-disk.ts';
 import { type FileSystem, type OpenFile, realFileSystem } from './file-system.ts';
+import { readIdentity } from './identity.ts';
 import { acquireSocketLock } from './socket-lock.ts';
 
 const OWNER = { cluster: 'test', member: 'a' };
@@ -260,6 +262,52 @@ test('a failed sync is reported, and the file is never synced again (R24)', asyn
   expect(fileSystem.events).toEqual(['written log', 'sync begins log']);
 });
 
+/** A file system on which one write of the text `second` stores half of its bytes, and then fails. */
+function failingHalfway(method: 'writeNow' | 'write', code: string): FileSystem {
+  let hasFailed = false;
+  const failOnce = (path: string, bytes: Uint8Array): void => {
+    if (hasFailed || Buffer.from(bytes).toString() !== 'second') return;
+    hasFailed = true;
+    appendFileSync(path, 'sec');
+    throw Object.assign(new Error(code), { code, syscall: 'write' });
+  };
+  return {
+    ...realFileSystem,
+    async open(path, mode) {
+      const file = await realFileSystem.open(path, mode);
+      const write = file.write.bind(file);
+      file.writeNow = (bytes) => {
+        if (method === 'writeNow') failOnce(path, bytes);
+        return 0;
+      };
+      file.write = async (bytes, offset, length) => {
+        failOnce(path, bytes);
+        return write(bytes, offset, length);
+      };
+      return file;
+    },
+  };
+}
+
+test.each([
+  ['writeNow', 'EIO', 'error', 'firstsec'],
+  ['write', 'EIO', 'error', 'firstsec'],
+  ['writeNow', 'ENOSPC', 'done', 'firstsecondthird'],
+  ['write', 'ENOSPC', 'done', 'firstsecondthird'],
+  ['write', 'ENOMEM', 'done', 'firstsecondthird'],
+] as const)('nothing is appended behind the fragment that %s leaves with %s', async (method, code, type, content) => {
+  const disk = await openDisk(undefined, failingHalfway(method, code));
+  disk.waitWhenFull();
+  const types: string[] = [];
+  disk.onComplete((_, result) => types.push(result.type));
+  for (const [token, text] of ['first', 'second', 'third'].entries()) {
+    disk.submit(token, append('log', text));
+    await expect.poll(() => types.length).toBe(token + 1);
+  }
+  expect(types).toEqual(['done', type, type]);
+  expect(readFileSync(join(disk.directory, 'log'), 'utf8')).toBe(content);
+});
+
 test('a full disk is reported as ENOSPC', async ({ skip }) => {
   if (!existsSync('/dev/full')) return skip('This system has no /dev/full');
   const disk = await openDisk();
@@ -450,4 +498,33 @@ test('a flipped bit in the format number is damage, not another version', async 
   const path = join(root, 'identity.json');
   writeFileSync(path, readFileSync(path, 'utf8').replace('"formatVersion":2', '"formatVersion":3'));
   await expect(openDisk(root)).rejects.toMatchObject({ code: 'CorruptIdentity' });
+});
+
+test('a flip of any bit of the identity file is damage', async () => {
+  const owner = { ...OWNER, consensus: 'paxos', state: 'machine orders', joins: true, backupId: 7 } as const;
+  const disk = await FileDisk.open(root, owner);
+  disk.updateIdentity({ number: 12, recovered: 'x', unusable: 'CorruptLog', successor: 5, lostSegment: 'log-2.wal' });
+  await disk.close();
+  const intact = readFileSync(join(root, 'identity.json'));
+  const read = (bytes: Uint8Array) => readIdentity(root, { ...realFileSystem, readFile: async () => bytes });
+  expect(await read(intact)).toEqual(disk.identity);
+  for (let bit = 0; bit < intact.length * 8; bit++) {
+    const damaged = Buffer.from(intact.map((byte, offset) => (offset === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte)));
+    await expect(read(damaged), damaged.toString()).rejects.toMatchObject({ code: 'CorruptIdentity' });
+  }
+});
+
+test('an identity file of 0.4.0 is checked as far as possible, and gets a checksum of all fields', async () => {
+  const path = join(root, 'identity.json');
+  const owner = { ...OWNER, state: 'store' } as const;
+  const checksum = crc32c(utf8('["test","a",77,"raft"]'));
+  const released = `{"cluster":"test","member":"a","directory":77,"state":"store","joins":true,"formatVersion":2,"checksums":[${checksum}]}\n`;
+  for (const damaged of [released.replace('store', 'stord'), released.replace('joins', 'joinr')]) {
+    writeFileSync(path, damaged);
+    await expect(FileDisk.open(root, owner)).rejects.toMatchObject({ code: 'CorruptIdentity' });
+  }
+  writeFileSync(path, released);
+  await (await FileDisk.open(root, owner)).close();
+  writeFileSync(path, readFileSync(path, 'utf8').replace('true', 'null'));
+  await expect(FileDisk.open(root, owner)).rejects.toMatchObject({ code: 'CorruptIdentity' });
 });

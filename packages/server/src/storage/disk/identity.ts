@@ -9,7 +9,7 @@ import { crc32c, PolderError, text, utf8 } from '@polder/core';
 import { classifyError, retryRead } from '../../base/system-errors.ts';
 import { unknownFormatError } from '../unknown-format.ts';
 import type { FileSystem } from './file-system.ts';
-import { areKindsCompatible, describeStateKind, findStateKind, type StateKind } from './state-kind.ts';
+import { areKindsCompatible, describeStateKind, findStateKind, isStateKind, type StateKind } from './state-kind.ts';
 import { syncDirectory } from './sync-directory.ts';
 
 export const IDENTITY_FILE = 'identity.json';
@@ -68,17 +68,27 @@ export interface Owner extends Pick<Identity, 'cluster' | 'member' | 'consensus'
 }
 
 const RAFT = 'raft';
+/** The fields that releases up to 0.4.0 wrote. Their checksums cover only some of them. */
+const FIELDS_OF_0_4 =
+  /^(cluster|member|directory|consensus|state|number|joins|backupId|recovered|replaces|unusable|successor|lostSegment|formatVersion)$/;
+
+/** Of the owner, of the member id if there is one, and of all other fields. Earlier releases wrote fewer. */
+type Checksums = readonly (number | null)[];
+const ALL_FIELDS_CHECKSUM = 2;
 
 /**
  * Reads and validates the identity, or creates one. Throws `WrongDirectory`, `WrongConsensus`, `WrongState`,
  * `CorruptIdentity`, `CorruptLog`, `UnknownFormat` or a file system error.
  */
 export async function readOrCreateIdentity(path: string, owner: Owner, fileSystem: FileSystem): Promise<Identity> {
-  const storedIdentity = await readIdentity(path, fileSystem);
-  if (storedIdentity === null) return createIdentity(path, owner, fileSystem);
-  checkOwner(path, storedIdentity, owner);
-  const checkedIdentity = await checkLogSegments(path, storedIdentity, fileSystem);
-  return owner.state === undefined ? checkedIdentity : checkStateKind(path, checkedIdentity, owner.state, fileSystem);
+  const stored = await readIdentityFile(path, fileSystem);
+  if (stored === null) return createIdentity(path, owner, fileSystem);
+  checkOwner(path, stored.identity, owner);
+  let identity = await checkLogSegments(path, stored.identity, fileSystem);
+  if (owner.state !== undefined) identity = await checkStateKind(path, identity, owner.state, fileSystem);
+  if (identity !== stored.identity || stored.checksums[ALL_FIELDS_CHECKSUM] === undefined)
+    await writeIdentity(path, identity, fileSystem);
+  return identity;
 }
 
 export function isLogSegment(name: string): boolean {
@@ -97,8 +107,7 @@ async function checkLogSegments(path: string, storedIdentity: Identity, fileSyst
     const subject = lostSegment === undefined ? `The log in ${path}` : join(path, lostSegment);
     throw new PolderError('CorruptLog', `${subject} is missing. Put it back. ${REPLACE_ADVICE}`);
   }
-  if (lostSegment !== undefined) await writeIdentity(path, identity, fileSystem);
-  return identity;
+  return lostSegment === undefined ? storedIdentity : identity;
 }
 
 function checkOwner(path: string, storedIdentity: Identity, owner: Owner): void {
@@ -121,7 +130,7 @@ function checkOwner(path: string, storedIdentity: Identity, owner: Owner): void 
   }
 }
 
-/** Checks that the log belongs to the expected kind of state, and records the kind if the identity lacks it. */
+/** Checks that the log belongs to the expected kind of state, and adds the kind if the identity lacks it. */
 async function checkStateKind(
   path: string,
   storedIdentity: Identity,
@@ -136,14 +145,18 @@ async function checkStateKind(
   // The kinds are compatible, so they differ only if one of them includes the state machine's name. Record the longer,
   // named kind.
   const kindToRecord = storedKind.length > state.length ? storedKind : state;
-  if (storedIdentity.state === kindToRecord) return storedIdentity;
-  const identity = { ...storedIdentity, state: kindToRecord };
-  await writeIdentity(path, identity, fileSystem);
-  return identity;
+  return storedIdentity.state === kindToRecord ? storedIdentity : { ...storedIdentity, state: kindToRecord };
 }
 
 /** Returns null if the directory has no identity file. Throws `CorruptIdentity`. */
 export async function readIdentity(path: string, fileSystem: FileSystem): Promise<Identity | null> {
+  return (await readIdentityFile(path, fileSystem))?.identity ?? null;
+}
+
+async function readIdentityFile(
+  path: string,
+  fileSystem: FileSystem,
+): Promise<{ identity: Identity; checksums: Checksums } | null> {
   let bytes: Uint8Array;
   try {
     bytes = await retryRead(() => fileSystem.readFile(join(path, IDENTITY_FILE)));
@@ -152,8 +165,8 @@ export async function readIdentity(path: string, fileSystem: FileSystem): Promis
     throw classifyError(error) === 'damage' ? corruptIdentityError(path, (error as Error).message) : error;
   }
   try {
-    const { checksums = [], ...value } = JSON.parse(text(bytes)) as { checksums?: number[] };
-    if (isIdentity(value) && isIntact(value, checksums)) return value;
+    const { checksums = [], ...value } = JSON.parse(text(bytes)) as { checksums?: Checksums };
+    if (isIdentity(value) && isIntact(value, checksums)) return { identity: value, checksums };
   } catch {
     // Fall through: a malformed file is reported like an incomplete one.
   }
@@ -169,19 +182,30 @@ function corruptIdentityError(path: string, evidence: string): PolderError {
  * Other formats cannot be verified. However, a later format must include its number in the first checksum, so a file
  * with another number and this format's checksum is damaged.
  */
-function isIntact(identity: Identity, checksums: readonly number[]): boolean {
+function isIntact(identity: Identity, checksums: Checksums): boolean {
   const expected = computeChecksums(identity);
   if (identity.formatVersion !== FORMAT_VERSION) return checksums[0] !== expected[0];
+  if (checksums[ALL_FIELDS_CHECKSUM] === undefined && !isPlausibleFor04(identity)) return false;
   return expected.every((checksum, i) => checksum === (checksums[i] ?? checksum));
 }
 
-/**
- * Checksums the identity, because a flipped bit would otherwise make the directory look like another member's. The
- * member id has a separate checksum, because earlier releases add the id without updating the checksums.
- */
-function computeChecksums({ cluster, member, directory, consensus = RAFT, number }: Identity): number[] {
-  const parts = [[cluster, member, directory, consensus], ...(number === undefined ? [] : [number])];
-  return parts.map((part) => crc32c(utf8(JSON.stringify(part))));
+/** Damage to the name of `checksums` makes a file look like an old one, but leaves an unknown field. */
+function isPlausibleFor04(identity: Identity): boolean {
+  const { state } = identity;
+  return (
+    Object.keys(identity).every((field) => FIELDS_OF_0_4.test(field)) && (state === undefined || isStateKind(state))
+  );
+}
+
+/** The member id has a separate checksum, because earlier releases add the id without updating the checksums. */
+function computeChecksums({ number, ...fields }: Identity): Checksums {
+  const { cluster, member, directory, consensus = RAFT } = fields;
+  const checksum = (value: unknown): number => crc32c(utf8(JSON.stringify(value)));
+  return [
+    checksum([cluster, member, directory, consensus]),
+    number === undefined ? null : checksum(number),
+    checksum(fields),
+  ];
 }
 
 function isIdentity(value: unknown): value is Identity {

@@ -25,6 +25,10 @@ export function machineKind(name = ''): StateKind {
   return name === '' ? MACHINE : `${MACHINE} ${name}`;
 }
 
+export function isStateKind(kind: string): kind is StateKind {
+  return kind === 'store' || kind === MACHINE || kind.startsWith(`${MACHINE} `);
+}
+
 /**
  * Whether two kinds are compatible. An unnamed state machine matches any state machine, because it may be given a name
  * later.
