@@ -37,8 +37,6 @@ export class ChaosCluster extends Cluster<ChaosMember> {
   #isStopping = false;
   /** The member whose files were damaged. Reset to null once its repair is confirmed. */
   #damagedMember: ChaosMember | null = null;
-  /** Whether the damaged member was wiped. A torn log at another member then blocks the election. */
-  #hasLostVoter = false;
 
   private constructor(directory: string, plan: ClusterPlan, slowdown: number, observer: ClusterObserver) {
     super([], slowdown);
@@ -78,7 +76,6 @@ export class ChaosCluster extends Cluster<ChaosMember> {
     const blocker = findDamageBlocker(fault.member, this.#plan.members.length, this.#damagedMember?.id ?? null);
     const skipReason = blocker ?? (await super.apply(fault));
     if (skipReason === null) this.#damagedMember = this.members.find(({ id }) => id === fault.member) ?? null;
-    this.#hasLostVoter ||= skipReason === null && fault.type === 'wipe';
     return skipReason;
   }
 
@@ -90,7 +87,6 @@ export class ChaosCluster extends Cluster<ChaosMember> {
     const damagedMember = this.#damagedMember;
     if (damagedMember === null) return null;
     const isRepaired = async (): Promise<boolean> => {
-      if (this.#hasLostVoter) await Promise.all(this.members.map((member) => member.trustLogIfAdvised()));
       const status = await fetchStatus(damagedMember.url);
       const isVoter = status?.members.some(({ id, isLearner }) => id === status.id && !isLearner) === true;
       return isVoter && !status.configuration.joint && knowsLeader(status) && canReadAllData(damagedMember.url);
@@ -98,7 +94,6 @@ export class ChaosCluster extends Cluster<ChaosMember> {
     if ((await pollUntil(isRepaired, { limitMs, signal })) === null)
       return `${damagedMember.name} has not repaired itself`;
     this.#damagedMember = null;
-    this.#hasLostVoter = false;
     return null;
   }
 

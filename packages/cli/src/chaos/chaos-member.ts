@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { MemberEntry } from '../cluster/cluster-file.ts';
-import { fetchStatus, type LinkFault, postLinkFaults } from '../cluster/member-http.ts';
+import { type LinkFault, postLinkFaults } from '../cluster/member-http.ts';
 import { formatLogTail } from '../up/log-lines.ts';
 import { configPath } from '../up/member-config.ts';
 import { MemberProcess } from '../up/member-process.ts';
@@ -91,7 +91,7 @@ export class ChaosMember implements ClusterMember {
   }
 
   /** Does nothing if the member is running. */
-  start(trustLog = false): void {
+  start(): void {
     if (this.#restartTimer !== null) clearTimeout(this.#restartTimer);
     this.#restartTimer = null;
     this.#shouldRun = true;
@@ -99,17 +99,7 @@ export class ChaosMember implements ClusterMember {
     // If the disk is still full, the member may exit again.
     this.#expectedExitCause = this.#conditions.disk.isFull ? 'its disk is full' : null;
     this.#process.start();
-    this.#process.send({ ...this.#conditions, trustLog });
-  }
-
-  /** Follows the member's advice to use `--trust-log`. That is safe here, because power cuts tear only unsynced data. */
-  async trustLogIfAdvised(): Promise<void> {
-    if (!this.#isServing || this.isPaused) return;
-    const status = await fetchStatus(this.url);
-    if (status?.isWaitingWithSuspectLog !== true || !this.isUp) return;
-    this.#shouldRun = false;
-    await this.#process.kill();
-    this.start(true);
+    this.#process.send(this.#conditions);
   }
 
   async apply(fault: MemberFault): Promise<string | null> {

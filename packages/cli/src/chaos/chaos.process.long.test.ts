@@ -1,7 +1,7 @@
 /** Runs `polder chaos` against real clusters. These tests are part of `npm run test:long`. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
@@ -101,7 +101,7 @@ test('members recover from successive disk stalls, bit rot and wipes', async () 
   expect(leftOut).toEqual({ 'storeRot (another member is still damaged)': 1 });
 });
 
-test('a wipe together with a torn log is resolved with --trust-log', async () => {
+test('a wipe together with a log that ends early needs no operator', async () => {
   const directory = temporaryDirectory();
   const path = join(directory, 'torn.json');
   const script = [
@@ -109,14 +109,14 @@ test('a wipe together with a torn log is resolved with --trust-log', async () =>
     { type: 'wipe', member: 2 },
   ].map((fault, i) => ({ atUs: (1 + 2 * i) * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ script }));
-  let isMarked = false;
+  let isTorn = false;
   const onLine = (line: string) => {
-    if (isMarked || !/^\d+\.\d s: .*member 1/.test(line)) return;
-    isMarked = true;
-    writeFileSync(join(directory, 'torn', 'members', 'm1', 'damaged-log-tail'), '');
+    if (isTorn || !/^\d+\.\d s: .*member 1/.test(line)) return;
+    isTorn = true;
+    appendFileSync(join(directory, 'torn', 'members', 'm1', 'log-1.wal'), 'POBT');
   };
   const { code, out, stderr } = await runChaos(directory, [path], { onLine });
-  expect([isMarked, code], out + stderr).toEqual([true, 0]);
+  expect([isTorn, code], out + stderr).toEqual([true, 0]);
 });
 
 test('Ctrl-C ends the run, stops its members and removes their data', async () => {

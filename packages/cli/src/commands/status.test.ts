@@ -63,6 +63,7 @@ test('status --json has exactly the documented fields, even for stopped members'
         registersFailure: null,
         whyWaiting: null,
         isDiskStalled: false,
+        isLogSuspect: false,
         rulesVersion: 1,
       },
       {
@@ -82,6 +83,7 @@ test('status --json has exactly the documented fields, even for stopped members'
         registersFailure: null,
         whyWaiting: null,
         isDiskStalled: false,
+        isLogSuspect: false,
         rulesVersion: null,
       },
       expect.objectContaining({ name: 'm5', state: 'partitioned', peersReachable: ['m4'] }),
@@ -143,6 +145,12 @@ test('a member with a CORRUPT alarm or a stalled disk is not shown as healthy', 
   expect(text).toMatch(/^m1 +corrupt .*\nm2 +stalled /m);
   expect(text).toContain('m1 has the alarm CORRUPT: the hashes differ');
   expect(JSON.parse(formatStatusJson([corrupt])).members).toMatchObject([{ whyCorrupt: 'the hashes differ' }]);
+});
+
+test('a suspect log is shown even while there is a leader', () => {
+  const row = toStatusRow(memberEntry('m1', 100), { ...leader, isLogSuspect: true }, voters(5));
+  expect(formatStatusTable([row])).toContain('the log of m1 is suspect');
+  expect(JSON.parse(formatStatusJson([row])).members).toMatchObject([{ isLogSuspect: true }]);
 });
 
 test('treats an invalid status as no response', () => {

@@ -34,6 +34,8 @@ export interface StatusRow {
   /** The error that stopped the member's registers. Null if they work, or if the member is unreachable. */
   readonly registersFailure: string | null;
   readonly isDiskStalled: boolean;
+  /** Whether the end of the member's log was damaged, and it has not caught up with a leader since. */
+  readonly isLogSuspect: boolean;
   /**
    * The state-machine version that the cluster has agreed on. Null if the member is unreachable, or if it runs Polder's
    * first release, which does not report the version.
@@ -73,6 +75,7 @@ export function toStatusRow(
       whyWaiting: null,
       registersFailure: null,
       isDiskStalled: false,
+      isLogSuspect: false,
       rulesVersion: null,
     };
   }
@@ -96,6 +99,7 @@ export function toStatusRow(
     whyWaiting: status.whyWaiting ?? null,
     registersFailure: status.registersFailure ?? null,
     isDiskStalled: status.isDiskStalled ?? false,
+    isLogSuspect: status.isLogSuspect ?? false,
     rulesVersion: status.rulesVersion ?? null,
   };
 }
@@ -134,7 +138,8 @@ export function formatStatusTable(rows: readonly StatusRow[]): string {
       cell(row.pid),
     ]),
   );
-  const alarms = rows.flatMap(({ name, whyNoSpace, whyCorrupt, whyWaiting, registersFailure }) => [
+  const alarms = rows.flatMap(({ name, whyNoSpace, whyCorrupt, whyWaiting, registersFailure, isLogSuspect }) => [
+    ...(isLogSuspect ? [`the log of ${name} is suspect: its end was damaged, and it has not caught up yet`] : []),
     ...(registersFailure === null ? [] : [`the registers of ${name} have failed: ${registersFailure}`]),
     ...(whyWaiting === null ? [] : [`${name}: ${whyWaiting}`]),
     ...(whyCorrupt === null ? [] : [`${name} has the alarm CORRUPT: ${whyCorrupt}`]),

@@ -1,5 +1,5 @@
 /**
- * A log is *suspect* after recovery has truncated an unreadable tail. The tail may have been a torn write, or damage to
+ * A log is *suspect* after recovery has truncated a tail with wrong bytes. The tail may have been a torn write, or damage to
  * votes and entries that the member had acknowledged: the two look alike (Alagappan and others, "Protocol-Aware Recovery
  * for Consensus-Based Storage", FAST 2018). raft/SPEC.md, "A suspect log", has the rules and their reasons.
  */

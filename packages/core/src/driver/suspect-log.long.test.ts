@@ -85,11 +85,25 @@ describe.each([
     }
   });
 
+  it('forms a majority with one peer if the tail merely ends early', () => {
+    const { cluster, leader, damaged, other, files, write, isMarked } = start();
+    cluster.crash(other);
+    cluster.crash(damaged);
+    cluster.crash(leader);
+    for (const id of [damaged, leader]) {
+      files(id).execute({ type: 'append', file: SEGMENT, bytes: utf8('POBT') });
+      cluster.restart(id);
+    }
+    cluster.run(2 * SECOND_US);
+    expect(write(damaged)).toBe('applied');
+    expect(cluster.ids.filter(isMarked)).toEqual([]);
+  });
+
   it.each([1, 2, 3])('recovers by itself if a power cut tore all %i logs', (members) => {
     const { cluster, files, write, isMarked } = start(members);
     for (const id of cluster.ids) {
       cluster.crash(id);
-      files(id).execute({ type: 'append', file: SEGMENT, bytes: utf8('torn') });
+      files(id).execute({ type: 'append', file: SEGMENT, bytes: new Uint8Array(512) });
       cluster.restart(id);
     }
     cluster.run(2 * SECOND_US);

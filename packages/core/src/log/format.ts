@@ -114,12 +114,10 @@ export const LOG_RULES: LogRules = {
 
 /** Returns the batch at `offset`, or null if there is no complete batch that belongs to this position. */
 export function readBatch(bytes: Uint8Array, segment: number, offset: number, rules = LOG_RULES): Batch | null {
-  if (bytes.length - offset < BATCH_HEADER_BYTES) return null;
-  const view = new DataView(bytes.buffer, bytes.byteOffset + offset, bytes.length - offset);
-  if (view.getUint32(0, true) !== BATCH_MAGIC) return null;
+  const view = findBatchHeader(bytes, segment, offset);
+  if (view === null) return null;
   const endOffset = offset + BATCH_HEADER_BYTES + view.getUint32(8, true);
   if (endOffset > bytes.length) return null;
-  if (view.getUint32(12, true) !== segment || view.getUint32(16, true) !== offset) return null;
   if (!rules.checksumHolds(view.getUint32(4, true), crc32c(bytes, offset + 8, endOffset))) return null;
   const synced = { segment: view.getUint32(36, true), offset: view.getUint32(40, true) };
   const payload = bytes.subarray(offset + BATCH_HEADER_BYTES, endOffset);
@@ -134,19 +132,43 @@ export function readBatch(bytes: Uint8Array, segment: number, offset: number, ru
   };
 }
 
+/** Returns a view of the batch header at `offset`, or null unless it is complete and names this position. */
+function findBatchHeader(bytes: Uint8Array, segment: number, offset: number): DataView | null {
+  if (bytes.length - offset < BATCH_HEADER_BYTES || bytes[offset] !== (BATCH_MAGIC & 0xff)) return null;
+  const view = new DataView(bytes.buffer, bytes.byteOffset + offset, BATCH_HEADER_BYTES);
+  const isInPlace = view.getUint32(12, true) === segment && view.getUint32(16, true) === offset;
+  return view.getUint32(0, true) === BATCH_MAGIC && isInPlace ? view : null;
+}
+
 /**
  * Looks for proof that the byte at `damagedOffset` had been synced. The proof is a later batch whose `synced` position
  * lies beyond the damage. Returns that batch's offset, or null. Length fields after the damage cannot be trusted, so
  * every offset is tried.
  */
 export function findDurabilityProof(bytes: Uint8Array, segment: number, damagedOffset: number): number | null {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  for (let offset = damagedOffset + 1; offset + BATCH_HEADER_BYTES <= bytes.length; offset++) {
-    if (view.getUint32(offset, true) !== BATCH_MAGIC) continue;
+  for (let offset = damagedOffset + 1; offset < bytes.length; offset++) {
     const batch = readBatch(bytes, segment, offset);
     if (batch !== null && isBefore({ segment, offset: damagedOffset }, batch.synced)) return offset;
   }
   return null;
+}
+
+/**
+ * Whether the invalid bytes from `offset` on are only the start of a header or batch. An interrupted append leaves such
+ * a tail, whereas damage to sectors does not shorten a file (SPEC.md L12).
+ */
+export function endsEarly(bytes: Uint8Array, segment: number, offset: number): boolean {
+  if (offset === 0) return bytes.length < SEGMENT_HEADER_BYTES;
+  const payloadBytes = bytes.length - offset - BATCH_HEADER_BYTES;
+  if (payloadBytes < 0) return true;
+  const header = findBatchHeader(bytes, segment, offset);
+  if (header === null || header.getUint32(8, true) <= payloadBytes) return false;
+  // The length field itself may be damaged. Then another batch follows, or this one is intact with the right length.
+  for (let later = offset + BATCH_HEADER_BYTES; later < bytes.length; later++)
+    if (findBatchHeader(bytes, segment, later) !== null) return false;
+  const corrected = new Uint8Array(bytes.subarray(offset));
+  new DataView(corrected.buffer).setUint32(8, payloadBytes, true);
+  return crc32c(corrected, 8) !== header.getUint32(4, true);
 }
 
 function isBefore(a: Position, b: Position): boolean {

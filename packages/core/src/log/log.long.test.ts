@@ -13,6 +13,7 @@ class LogHarness {
   readonly log: Log;
   readonly completedOperations: DiskOperation[] = [];
   readonly #queue: { token: number; operation: DiskOperation }[] = [];
+  minBootAfterCut = 0;
   #lastToken = 0;
 
   constructor(disk: SimulatedDisk, segmentBytes = 400, reusesMemory = false) {
@@ -20,6 +21,8 @@ class LogHarness {
     this.log = new Log({
       reusesMemory,
       segmentBytes,
+      marksSuspect: true,
+      getMinSuspectBoot: () => this.minBootAfterCut,
       submit: (operation) => {
         this.#lastToken += 1;
         this.#queue.push({ token: this.#lastToken, operation });
@@ -214,6 +217,63 @@ describe('a torn tail (R20)', () => {
     restarted.write(1, entry(2));
     expect(indexes(new LogHarness(harness.disk).open())).toEqual([1, 2]);
   });
+});
+
+describe.each([
+  ['a later batch', 10_000, 'log-1.wal'],
+  ['a new segment', 150, 'log-2.wal'],
+])('a tail in %s', (_, segmentBytes, file) => {
+  const harness = new LogHarness(new SimulatedDisk(), segmentBytes);
+  harness.open();
+  harness.write(1, entry(1));
+  const size = (): number => harness.disk.contents(file)?.length ?? 0;
+  const tailOffset = size();
+  harness.write(2, entry(2, 1, 600));
+  const offsets = upTo(size() - tailOffset - 1).map((count) => tailOffset + count);
+
+  function reopenAfter(change: (disk: SimulatedDisk) => void): Log {
+    const restarted = new LogHarness(clone(harness.disk), segmentBytes);
+    change(restarted.disk);
+    restarted.minBootAfterCut = 1_000;
+    restarted.log.open();
+    restarted.runUntilIdle();
+    return restarted.log;
+  }
+
+  it('leaves no mark if it merely ends early, but the boot number jumps (L12)', () => {
+    const logs = offsets.map((length) => reopenAfter((disk) => disk.execute({ type: 'truncate', file, length })));
+    expect(logs.filter((log) => log.state !== 'open' || log.isSuspect)).toEqual([]);
+    // A cut after a segment's first batch leaves nothing to truncate.
+    expect(logs.filter((log) => log.recovered?.boot !== 1_000).length).toBe(tailOffset === 0 ? 1 : 0);
+  });
+
+  it('is marked or rejected if any bit flips, or if zeros replace its end (L12)', () => {
+    for (const offset of [tailOffset, ...offsets]) {
+      const zeroed = reopenAfter((disk) => {
+        disk.execute({ type: 'truncate', file, length: offset });
+        disk.execute({ type: 'append', file, bytes: new Uint8Array(size() - offset) });
+      });
+      const flipped = upTo(offset < tailOffset + 200 ? 8 : 1).map((bit) =>
+        reopenAfter((disk) => disk.corrupt(file, offset, bit - 1)),
+      );
+      for (const log of [zeroed, ...flipped])
+        expect(log.isSuspect || log.state === 'failed', `at ${offset}`).toBe(true);
+    }
+  });
+});
+
+it('a damaged length marks the log even if an interrupted append follows (L12)', () => {
+  const harness = new LogHarness(new SimulatedDisk(), 10_000);
+  harness.open();
+  const size = (): number => harness.disk.contents('log-1.wal')?.length ?? 0;
+  const lengthOffset = size() + 8;
+  harness.write(1, entry(1));
+  harness.write(2, entry(2));
+  harness.disk.execute({ type: 'truncate', file: 'log-1.wal', length: size() - 1 });
+  harness.disk.corrupt('log-1.wal', lengthOffset + 2);
+  const restarted = new LogHarness(harness.disk);
+  restarted.open();
+  expect(restarted.log.isSuspect).toBe(true);
 });
 
 describe('corruption before the last batch (R20)', () => {

@@ -40,7 +40,7 @@ import {
   segmentNumber,
 } from './format.ts';
 import { entryIndex, HardState, type StoredRecord, writeRecord } from './records.ts';
-import { corruptLogError, Recovery, SEGMENT_CODEC, type Segment } from './recovery.ts';
+import { corruptLogError, Recovery, type Repair, SEGMENT_CODEC, type Segment } from './recovery.ts';
 
 /**
  * Recovery advice for a member with damaged data. The member must not simply restart under its old name with an empty
@@ -81,11 +81,11 @@ export interface LogOptions {
   readonly segmentBytes?: number | undefined;
   /** The advice appended to errors about a damaged log. Default: how to replace the member. */
   readonly advice?: string;
-  /** Whether recovery durably marks the log as suspect before it truncates a tail. Default: false. */
+  /** Whether recovery durably marks the log as suspect before it truncates a damaged tail. Default: false. */
   readonly marksSuspect?: boolean;
   /**
-   * Returns the lowest incarnation number for a suspect log. It must exceed every earlier one, because the lost tail
-   * may have held boot records. Default: 0.
+   * Returns the lowest incarnation number for a log that is suspect or was just truncated. It must exceed every earlier
+   * one, because the lost tail may have held boot records. Default: 0.
    */
   readonly getMinSuspectBoot?: () => number;
   /** Called with a warning for the operator before recovery truncates a tail. */
@@ -166,7 +166,7 @@ export class Log extends SerializableState {
     this.#recovery = new Recovery(this.#rules);
   }
 
-  /** Whether this or an earlier recovery truncated a tail, and `clearSuspectMarker` has not been called since. */
+  /** Whether this or an earlier recovery truncated a damaged tail, and `clearSuspectMarker` has not been called since. */
   get isSuspect(): boolean {
     return this.#isSuspect;
   }
@@ -379,12 +379,15 @@ export class Log extends SerializableState {
   }
 
   /** Warns, and returns the operations that must be durable before the truncation destroys the evidence. */
-  #prepareTruncation({ segment, offset }: Position): DiskOperation[] {
+  #prepareTruncation({ segment, offset, mayBeDamage }: Repair): DiskOperation[] {
     this.#options.onTruncate?.(
-      `${segmentName(segment)} is unreadable from byte ${offset} on, and is truncated there. That is expected after a ` +
-        'crash during a write. Otherwise the disk has damaged writes that may have been acknowledged: check the disk.',
+      mayBeDamage
+        ? `${segmentName(segment)} is unreadable from byte ${offset} on, and is truncated there. A power cut during a ` +
+            'write can cause that. Otherwise the disk has damaged writes that may have been acknowledged: check the disk.'
+        : `${segmentName(segment)} ends in an incomplete write, and is truncated at byte ${offset}. That is expected ` +
+            'after a crash.',
     );
-    if (this.#options.marksSuspect !== true) return [];
+    if (!mayBeDamage || this.#options.marksSuspect !== true) return [];
     this.#isSuspect = true;
     const file = SUSPECT_MARKER;
     return [{ type: 'append', file, bytes: EMPTY_BYTES }, { type: 'sync', file }, { type: 'syncDirectory' }];
@@ -392,7 +395,8 @@ export class Log extends SerializableState {
 
   #onRepaired(): void {
     this.#durableSnapshotIndex = this.#hardState.snapshotIndex;
-    const minBoot = this.#isSuspect ? (this.#options.getMinSuspectBoot?.() ?? 0) : 0;
+    const mayHaveLostBoots = this.#isSuspect || this.#recovery.repair.type !== 'none';
+    const minBoot = mayHaveLostBoots ? (this.#options.getMinSuspectBoot?.() ?? 0) : 0;
     const boot = Math.max(this.#hardState.boot + 1, minBoot);
     this.#startActivity('boot', this.#prepareBatch([{ type: 'boot', boot }], 0));
   }

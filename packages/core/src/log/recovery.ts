@@ -4,6 +4,7 @@ import { assert, defined } from '../base/assert.ts';
 import { ByteReader, equalBytes } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import {
+  bool,
   type FieldSerializer,
   list,
   oneOf,
@@ -18,6 +19,7 @@ import { isVersionUpgrade } from '../consensus/rules-version.ts';
 import {
   type Batch,
   checkSegmentHeader,
+  endsEarly,
   findDurabilityProof,
   type LogRules,
   readBatch,
@@ -39,19 +41,26 @@ export const SEGMENT_CODEC = record<Segment>({ id: varint, sizeBytes: varint, la
  * How to repair the last segment before writing resumes. `truncate` removes a torn tail at `offset`. `drop` removes the
  * segment, because a crash left its first batch incomplete.
  */
-interface Repair {
+export interface Repair {
   readonly type: 'none' | 'truncate' | 'drop';
   readonly segment: number;
   readonly offset: number;
+  /** Whether the removed bytes may be a damaged batch that was acknowledged, rather than an interrupted append. */
+  readonly mayBeDamage: boolean;
 }
 
-const REPAIR_CODEC = record<Repair>({ type: oneOf(['none', 'truncate', 'drop']), segment: varint, offset: varint });
+const REPAIR_CODEC = record<Repair>({
+  type: oneOf(['none', 'truncate', 'drop']),
+  segment: varint,
+  offset: varint,
+  mayBeDamage: bool,
+});
 
 export class Recovery extends SerializableState {
   readonly hardState = new HardState();
   segments: Segment[] = [];
   lastBatchSequence = 0;
-  repair: Repair = { type: 'none', segment: 0, offset: 0 };
+  repair: Repair = { type: 'none', segment: 0, offset: 0, mayBeDamage: false };
   readonly #rules: LogRules;
   #entries: Entry[] = [];
   /** Accepted Paxos proposals by index. */
@@ -148,14 +157,15 @@ export class Recovery extends SerializableState {
       );
     }
     const last = this.segments.at(-1);
+    const mayBeDamage = !endsEarly(bytes, segmentId, offset);
     if (last?.id === segmentId) {
-      this.repair = { type: 'truncate', segment: segmentId, offset };
+      this.repair = { type: 'truncate', segment: segmentId, offset, mayBeDamage };
       return;
     }
     // Older segments are removed only after this one is durable. If they are gone, an invalid first batch is therefore
     // corruption, not a torn write.
     if (last === undefined && segmentId > 1) throw corruptLogError(segmentId, offset, 'is damaged at its start');
-    this.repair = { type: 'drop', segment: segmentId, offset: 0 };
+    this.repair = { type: 'drop', segment: segmentId, offset: 0, mayBeDamage };
   }
 
   #addFirstBatch(batch: Batch): void {

@@ -269,7 +269,7 @@ export class MemberStore implements Store {
     const { space } = this.#dependencies;
     const { role, term, leader, commitIndex, appliedIndex, lastIndex, configuration, configurationIndex } =
       host.status();
-    const { isDiskStalled, isRepairing, isLogSuspect } = host.status();
+    const { isDiskStalled, isRepairing, isLogSuspect = false } = host.status();
     const { joint, nextMember } = configuration;
     const { machine, leaderChanges, isQuorumUnreachable } = host;
     const noSpaceReason = space.fullReason;
@@ -286,7 +286,8 @@ export class MemberStore implements Store {
       isRepairing,
       isDiskFull: host.diskShortage?.type === 'noSpace',
       whyWaiting: leader === 0 ? explainWaiting(host) : null,
-      isWaitingWithSuspectLog: leader === 0 && isLogSuspect === true,
+      isLogSuspect,
+      isWaitingWithSuspectLog: leader === 0 && isLogSuspect,
       catchUp: host.catchUp.state,
       commitIndex,
       appliedIndex,

@@ -61,7 +61,9 @@ export interface StoreStatus {
   readonly isRepairing: boolean;
   /** What the member waits for: its admission, the restore of its peers, or descriptors or memory. Otherwise null. */
   readonly whyWaiting: string | null;
-  /** Whether there is no leader and the end of this member's log was truncated, so that `trustLog` may help. */
+  /** Whether the end of this member's log was damaged, and it has not caught up with a leader since. */
+  readonly isLogSuspect: boolean;
+  /** Whether there is no leader and this member's log is suspect, so that `trustLog` may help. */
   readonly isWaitingWithSuspectLog: boolean;
   /** Progress of catching up after startup. Until it is `done`, the member's data may date from its last shutdown. */
   readonly catchUp: CatchUpState;

@@ -6,6 +6,8 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, expect, it } from 'vitest';
 import { type MemberOptions, startMember } from '../index.ts';
 
+const ZEROED_SECTOR = new Uint8Array(512);
+
 afterEach(closeMembers);
 
 it.each(['raft', 'paxos'] as const)(
@@ -23,7 +25,7 @@ it.each(['raft', 'paxos'] as const)(
     await closeMembers();
 
     const reads = started.slice(1).map(async (options) => {
-      appendFileSync(join(options.dataDirectory ?? expect.fail(), 'log-1.wal'), 'torn');
+      appendFileSync(join(options.dataDirectory ?? expect.fail(), 'log-1.wal'), ZEROED_SECTOR);
       const member = await track(startMember({ ...options, trustLog: true }));
       await expect.poll(() => member.get('key')).not.toBeNull();
     });
@@ -35,8 +37,11 @@ it('a member with a torn log and no leader says in /health and its status what i
   const members = await loopbackMembers(3);
   const options = { name: 'm1', members, dataDirectory: temporaryDirectory() };
   await (await startMember(options)).close();
-  appendFileSync(join(options.dataDirectory, 'log-1.wal'), 'torn');
+  appendFileSync(join(options.dataDirectory, 'log-1.wal'), ZEROED_SECTOR);
   const { clientUrl } = await track(startMember(options));
   expect(await (await fetch(`${clientUrl}/health`)).text()).toContain('--trust-log');
-  expect(await (await fetch(`${clientUrl}/polder/status`)).json()).toMatchObject({ isWaitingWithSuspectLog: true });
+  expect(await (await fetch(`${clientUrl}/polder/status`)).json()).toMatchObject({
+    isLogSuspect: true,
+    isWaitingWithSuspectLog: true,
+  });
 });

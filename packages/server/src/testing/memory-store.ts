@@ -126,6 +126,7 @@ export class MemoryStore implements Store {
       isRepairing: false,
       isCutOff: this.failureCode === 'NoLeader',
       whyWaiting: null,
+      isLogSuspect: false,
       isWaitingWithSuspectLog: false,
       catchUp: this.catchUp,
       noSpace: this.failureCode === 'NoSpace',

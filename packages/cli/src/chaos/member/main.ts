@@ -30,7 +30,7 @@ process.on('message', applyConditions);
 
 let exitCode: ExitCode = ExitCode.ok;
 try {
-  await serve({ ...config, trustLog: firstMessage.trustLog === true }, true, {
+  await serve(config, true, {
     environment: {
       fileSystem: disk.fileSystem,
       createStorage: (options) => disk.newStorage(options),

@@ -24,8 +24,6 @@ export interface MessageToMember {
   readonly disk: DiskConditions;
   readonly clock: ClockConditions;
   readonly failNext?: DiskFailure;
-  /** Only the first message decides this. */
-  readonly trustLog?: boolean;
 }
 
 export type MessageFromMember =

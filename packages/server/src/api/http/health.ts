@@ -221,6 +221,7 @@ export function buildStatus({ store, faults, registers }: HealthContext): Record
     faults: faults?.list() ?? [],
     registersFailure: registers?.failure() ?? null,
     whyWaiting: status.whyWaiting,
+    isLogSuspect: status.isLogSuspect,
     isWaitingWithSuspectLog: status.isWaitingWithSuspectLog,
     whyNoSpace: status.whyNoSpace,
     whyCorrupt: store.alarms.corruption.reason,
