@@ -202,7 +202,9 @@ export class Leadership extends SerializableState implements ReadLeader {
     if (progress === undefined || message.round < progress.minTrustedRound) return;
     const { firstIndex, lastIndex, throughIndex } = message;
     for (let index = firstIndex; index <= lastIndex; index++) this.#countAccept(from, index);
-    for (let index = progress.matchIndex + 1; index <= throughIndex; index++) this.#countAccept(from, index);
+    // A new leader's `matchIndex` is 0, and the chosen entries, which may be billions, need no counting.
+    const firstUncounted = Math.max(progress.matchIndex, this.#context.commitIndex) + 1;
+    for (let index = firstUncounted; index <= throughIndex; index++) this.#countAccept(from, index);
     progress.onAcceptedThrough(throughIndex, this.#context.nowUs);
     if (throughIndex + 1 >= this.#options.slots.firstIndex) this.#snapshotSender.endUnlessRequested(from);
   }
