@@ -15,11 +15,29 @@ export interface MemberContext {
 
 /** Maximum length of the name and of each host. */
 const MAX_STRING_BYTES = 255;
+const VARINT_CONTINUES = 0x80;
 
 export function encodeMemberContext(context: MemberContext): Uint8Array {
   const writer = new ByteWriter();
   writeMemberContext(writer, context);
   return writer.finish();
+}
+
+/**
+ * Adds or removes the mark of a member that was added as a voter, and that the leader therefore promotes. The mark pads
+ * the last varint with a zero byte. Every release reads the same addresses from that, so it is safe during an upgrade.
+ */
+export function withVoterMark(context: Uint8Array, isMarked: boolean): Uint8Array {
+  if (hasVoterMark(context) === isMarked) return context;
+  const lastByteOffset = context.length - (isMarked ? 1 : 2);
+  const bytes = new Uint8Array(context.length + (isMarked ? 1 : -1));
+  bytes.set(context.subarray(0, lastByteOffset));
+  bytes[lastByteOffset] = (context[lastByteOffset] ?? 0) ^ VARINT_CONTINUES;
+  return bytes;
+}
+
+export function hasVoterMark(context: Uint8Array): boolean {
+  return context.at(-1) === 0 && (context.at(-2) ?? 0) >= VARINT_CONTINUES;
 }
 
 /** Decodes the output of `encodeMemberContext`. Throws `MalformedBytes`. */

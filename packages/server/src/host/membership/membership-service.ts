@@ -23,7 +23,12 @@ import type { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { sleep } from '../../base/waiting.ts';
 import type { Hello } from '../../transport/handshake.ts';
 import type { TransportLogger } from '../../transport/logger.ts';
-import { encodeMemberContext, type MemberContext } from '../../transport/member-context.ts';
+import {
+  encodeMemberContext,
+  hasVoterMark,
+  type MemberContext,
+  withVoterMark,
+} from '../../transport/member-context.ts';
 import type { PeerTransport } from '../../transport/peer-transport.ts';
 import { type ClusterMember, type ClusterMembers, hostAndPort } from './cluster-members.ts';
 import { MembershipReconciler } from './reconciler.ts';
@@ -35,6 +40,7 @@ const PROBE_TIMEOUT_MS = 2_000;
 
 type AddRequest = Extract<MembershipRequest, { type: 'add' }>;
 type Address = Pick<AddRequest, 'host' | 'port'>;
+type ChangeRequest = Extract<MembershipRequest, { type: 'change' }>;
 type ReaddressRequest = Extract<MembershipRequest, { type: 'readdress' }>;
 
 const NOOP_LOGGER: TransportLogger = { debug: () => {}, info: () => {}, warn: () => {} };
@@ -201,10 +207,8 @@ export class MembershipService {
     switch (request.type) {
       case 'add':
         return this.#add(request, signal);
-      case 'change': {
-        await this.changeInSteps(request.changes.map(toChange), signal);
-        return request.changes[0]?.member ?? 0;
-      }
+      case 'change':
+        return this.#changeRoles(request, signal);
       case 'readdress':
         return this.#changeAddress(request, signal);
       case 'transfer':
@@ -235,6 +239,26 @@ export class MembershipService {
   }
 
   // ── changes ─────────────────────────────────────────────────────────────────────────────────────────────────
+
+  async #changeRoles({ changes, waits }: ChangeRequest, signal: AbortSignal): Promise<number> {
+    const configuration = this.#configuration();
+    const outstanding: MembershipChange[] = [];
+    for (const change of changes.map(toChange)) {
+      const member = findConfiguredMember(configuration, change.id);
+      const isMarkedVoter = member?.votes === true && hasVoterMark(member.context);
+      // The reconciler would undo the demotion of a marked member.
+      if (isMarkedVoter && change.type === 'demote')
+        await this.#change(
+          [{ type: 'readdress', id: change.id, context: withVoterMark(member.context, false) }],
+          signal,
+        );
+      // The reconciler may have been faster than the caller that added the member and waits for its promotion.
+      const isDone = isMarkedVoter && change.type === 'promote' && waits && !configuration.joint;
+      if (!isDone) outstanding.push(change);
+    }
+    if (outstanding.length > 0) await this.changeInSteps(outstanding, signal);
+    return changes[0]?.member ?? 0;
+  }
 
   async #add({ host, port, keepsPlaceFor: reservedRole }: AddRequest, signal: AbortSignal): Promise<number> {
     const hello = await this.#options.transport.probe({ host, port }, PROBE_TIMEOUT_MS).catch((error: unknown) => {
@@ -271,7 +295,8 @@ export class MembershipService {
       );
     }
     // Use the address at which the caller reached the member, not the one that the member reports.
-    const context = encodeMemberContext({ ...about, peerHost: host, peerPort: port });
+    const addresses = encodeMemberContext({ ...about, peerHost: host, peerPort: port });
+    const context = withVoterMark(addresses, reservedRole === 'voter');
     await this.#change([{ type: 'addLearner', id, directory, context }], signal);
     return id;
   }
@@ -318,7 +343,8 @@ export class MembershipService {
         `There is already a member named ${about.name}. Give the new one another name.`,
       );
     }
-    const context = encodeMemberContext({ ...about, peerHost, peerPort });
+    const addresses = encodeMemberContext({ ...about, peerHost, peerPort });
+    const context = withVoterMark(addresses, slot.directory === RESERVED_FOR_VOTER);
     await this.#change([{ type: 'claim', id, directory, context }], signal);
   }
 
@@ -332,11 +358,9 @@ export class MembershipService {
         ? ((await this.#probeAddress(id, host, port)) ?? currentMember)
         : { ...currentMember, clientHost: client.host, clientPort: client.port };
     const addresses = encodeMemberContext({ ...memberInfo, name: currentMember.name, peerHost: host, peerPort: port });
-    const existing = findConfiguredMember(this.#configuration(), id);
-    const context = withReplacementStage(
-      addresses,
-      existing === undefined ? null : replacementStageOf(existing.context),
-    );
+    const oldContext = findConfiguredMember(this.#configuration(), id)?.context ?? addresses;
+    const markedAddresses = withVoterMark(addresses, hasVoterMark(oldContext));
+    const context = withReplacementStage(markedAddresses, replacementStageOf(oldContext));
     await this.#change([{ type: 'readdress', id, context }], signal);
     return id;
   }

@@ -1,4 +1,5 @@
 import {
+  type Configuration,
   type ConfiguredMember,
   type DriverStatus,
   PolderError,
@@ -7,7 +8,7 @@ import {
 } from '@polder/core';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
-import { encodeMemberContext } from '../../transport/member-context.ts';
+import { encodeMemberContext, withVoterMark } from '../../transport/member-context.ts';
 import { ClusterMembers } from './cluster-members.ts';
 import { MembershipReconciler } from './reconciler.ts';
 import type { MembershipRequest } from './request.ts';
@@ -32,13 +33,14 @@ function createReconciler() {
   const requests: MembershipRequest[] = [];
   let role: DriverStatus['role'] = 'follower';
   let leader = 1;
+  let configuration: Configuration = { members: [], joint: false, nextMember: 9 };
   const reconciler = new MembershipReconciler({
     clock: SYSTEM_CLOCK,
     member: 1,
     clusterMembers,
     transport: { probe: () => Promise.reject(new PolderError('NotReachable', 'nobody')) },
     logger: { debug: () => {}, info: () => {}, warn: () => {} },
-    status: () => ({ leader, role }) as DriverStatus,
+    status: () => ({ leader, role, configuration }) as DriverStatus,
     perform: async (request) => requests.push(request),
     claim: async () => undefined,
   });
@@ -48,7 +50,8 @@ function createReconciler() {
     ...others: readonly ConfiguredMember[]
   ): Promise<void> => {
     role = newRole;
-    clusterMembers.observe({ members: [createMember(1, 5, true), ...others], joint: false, nextMember: 9 });
+    configuration = { members: [createMember(1, 5, true), ...others], joint: false, nextMember: 9 };
+    clusterMembers.observe(configuration);
     await vi.advanceTimersByTimeAsync(CHECK_INTERVAL_MS);
   };
   // Sets the leader and the members, and lets the reconciler run ten periodic checks.
@@ -63,23 +66,20 @@ function createReconciler() {
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-it('a new leader promotes only the learner whose ID was reserved for a voter', async () => {
+it('a leader that never saw the reservation promotes only the learner that was added as a voter', async () => {
   const { reconciler, requests, checkWithRole } = createReconciler();
-  await checkWithRole(
-    'follower',
-    createMember(2, RESERVED_FOR_VOTER, false),
-    createMember(3, RESERVED_FOR_LEARNER, false),
-    createMember(4, 7, false),
-  );
-  const learners = [createMember(2, 8, false), createMember(3, 9, false), createMember(4, 7, false)];
-  await checkWithRole('follower', ...learners);
+  const marked = (member: ConfiguredMember) => ({ ...member, context: withVoterMark(member.context, true) });
+  const members = [
+    marked(createMember(2, 8, false)),
+    createMember(3, 9, false),
+    marked(createMember(4, 7, true)),
+    createMember(5, RESERVED_FOR_LEARNER, false),
+    { ...marked(createMember(6, 6, false)), leaves: true },
+  ];
+  await checkWithRole('follower', ...members);
   expect(requests).toEqual([]);
-  await checkWithRole('leader', ...learners);
+  await checkWithRole('leader', ...members);
   expect(requests).toEqual([{ type: 'change', changes: [{ type: 'promote', member: 2 }], waits: false }]);
-  // If an operator demotes the member later, it is not promoted again.
-  await checkWithRole('leader', createMember(2, 8, true));
-  await checkWithRole('leader', createMember(2, 8, false));
-  expect(requests).toHaveLength(1);
   reconciler.stop();
 });
 

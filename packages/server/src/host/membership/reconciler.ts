@@ -2,18 +2,19 @@
  * Makes the automatic membership changes.
  *
  * A reserved slot is the configuration entry of a member that was added before its process started. When a process
- * starts at the slot's address, the leader assigns the slot to that process. If the slot was reserved for a voter, the
- * new member is promoted once it has caught up.
+ * starts at the slot's address, the leader assigns the slot to that process. A member that was added as a voter carries a
+ * mark in the configuration, so that any leader promotes it once it has caught up.
  *
  * A member updates the configuration when its client address has changed. It also updates its peer address if it is no
  * longer reachable at the configured address.
  */
-import { type DriverStatus, isUnclaimed, PolderError, RESERVED_FOR_VOTER } from '@polder/core';
+import { type DriverStatus, isUnclaimed, PolderError } from '@polder/core';
 import { type Cancel, type Clock } from '../../base/clock.ts';
 import type { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import type { Hello } from '../../transport/handshake.ts';
 import type { TransportLogger } from '../../transport/logger.ts';
+import { hasVoterMark } from '../../transport/member-context.ts';
 import type { PeerTransport } from '../../transport/peer-transport.ts';
 import type { ClusterMember, ClusterMembers } from './cluster-members.ts';
 import type { MembershipRequest } from './request.ts';
@@ -52,11 +53,6 @@ export class MembershipReconciler {
   /** The leader that was last asked to update this member's client address, or 0 if no request is outstanding. */
   #lastNotifiedLeader = 0;
   #announcementsLeft = 0;
-  /**
-   * Members to promote once they have caught up, because their slot was reserved for a voter. Followers track them too,
-   * so that a new leader can complete the promotion.
-   */
-  readonly #pendingVoters = new Set<number>();
   /** The last message that was logged for each reserved slot. */
   readonly #lastLoggedBySlot = new Map<number, string>();
 
@@ -72,8 +68,6 @@ export class MembershipReconciler {
 
   async #check(): Promise<void> {
     const { status, clusterMembers } = this.#options;
-    for (const { id, directory } of clusterMembers.members)
-      if (directory === RESERVED_FOR_VOTER) this.#pendingVoters.add(id);
     const { leader, role } = status();
     if (leader === 0 || this.#isChecking) return;
     this.#isChecking = true;
@@ -82,7 +76,8 @@ export class MembershipReconciler {
       await this.#updatePeerAddress();
       if (role !== 'leader') return;
       await Promise.all(clusterMembers.members.filter(isUnclaimed).map((slot) => this.#fillSlot(slot)));
-      for (const id of this.#pendingVoters) await this.#promote(id);
+      for (const { id, votes, leaves, context } of status().configuration.members)
+        if (!votes && !leaves && hasVoterMark(context)) await this.#promote(id);
     } finally {
       this.#isChecking = false;
     }
@@ -163,15 +158,9 @@ export class MembershipReconciler {
   /** Promotes a learner. If it has not caught up, the next check retries. */
   async #promote(id: number): Promise<void> {
     const { clusterMembers, perform, logger } = this.#options;
-    const member = clusterMembers.byId(id);
-    if (member === undefined || member.votes) this.#pendingVoters.delete(id);
-    else if (!isUnclaimed(member)) {
-      const changes = [{ type: 'promote', member: id }] as const;
-      const promotedId = await this.#runStep((signal) =>
-        perform({ type: 'change', changes, waits: false }, signal),
-      ).catch(() => null);
-      if (promotedId !== null) logger.info({ peer: id }, `${member.name} has caught up and is now a voter`);
-    }
+    const request = { type: 'change', changes: [{ type: 'promote', member: id }], waits: false } as const;
+    const promotedId = await this.#runStep((signal) => perform(request, signal)).catch(() => null);
+    if (promotedId !== null) logger.info({ peer: id }, `${clusterMembers.nameOf(id)} has caught up and is now a voter`);
   }
 
   #runStep<Value>(step: (signal: AbortSignal) => Promise<Value>): Promise<Value> {

@@ -17,7 +17,7 @@ import type { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
 import { RateLimitedLogger } from '../../transport/logger.ts';
-import { encodeMemberContext } from '../../transport/member-context.ts';
+import { encodeMemberContext, hasVoterMark, withVoterMark } from '../../transport/member-context.ts';
 import type { MemberEnvironment } from '../options.ts';
 import type { Admission } from './admission.ts';
 import type { ClusterMember } from './cluster-members.ts';
@@ -188,8 +188,14 @@ export class ReplacementService {
       hello.newDirectoryId !== 0 &&
       hello.newDirectoryId !== notice.directory
     ) {
-      const context = encodeMemberContext({ ...hello.about, peerHost, peerPort });
-      await this.#admit(member, context, hello);
+      const addresses = encodeMemberContext({ ...hello.about, peerHost, peerPort });
+      // The successor of a voter is promoted by the replacement itself.
+      const former = findConfiguredMember(this.#host.status().configuration, id);
+      await this.#admit(
+        member,
+        withVoterMark(addresses, former?.votes === false && hasVoterMark(former.context)),
+        hello,
+      );
     }
     this.#nextProbeAtMs.set(id, this.#host.options.clock.nowMs() + PROBE_INTERVAL_MS);
   }
