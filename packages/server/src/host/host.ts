@@ -106,6 +106,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.admission = new Admission({
       ...options,
       restoreGuard: this.restoreGuard,
+      disk: disk instanceof FileDisk ? disk : undefined,
       rules: getMachineVersions,
       getClusterId: () => greetingClusterId(this.status()),
     });

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
@@ -28,11 +29,11 @@ async function start(options: object) {
   return member;
 }
 
-function startCluster(getOptions: (name: string) => object) {
+function startCluster(getOptions: (name: string) => object, names = ['a', 'b', 'c']) {
   const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
   const network = new LocalNetwork();
   const startOne = (name: string) => start({ members, network, name, ...getOptions(name) });
-  return Promise.all([startOne('a'), startOne('b'), startOne('c')]);
+  return Promise.all(names.map(startOne));
 }
 
 afterEach(() => void vi.restoreAllMocks());
@@ -67,6 +68,19 @@ test.each([0, 100_000])('the log is kept until all members support a map that fo
   expect(a.health().snapshotIndex).toBe(0);
   support.mockRestore();
   await expect.poll(() => a.health().snapshotIndex).toBeGreaterThan(0);
+});
+
+test('a dead member that has announced its support postpones no snapshot, even after a restart', async () => {
+  const directory = temporaryDirectory();
+  const getOptions = (name: string) => ({ dataDirectory: join(directory, name) });
+  const old = await startCluster(getOptions);
+  await Promise.all(old.map((member) => member.propose('a')));
+  await expect.poll(() => readFileSync(join(directory, 'a', 'identity.json'), 'utf8')).toMatch(/Peers":\[\d,\d\]/);
+  await Promise.all(old.map((member) => member.close({ graceful: false })));
+  const [a] = await startCluster(getOptions, ['a', 'b']);
+  await a.propose('b');
+  await a.snapshot();
+  expect(a.health().snapshotIndex).toBeGreaterThan(0);
 });
 
 test('a member whose map differs from the majority stops', async () => {

@@ -10,6 +10,7 @@ const FRAME = utf8('anything');
 const PEER_CONTEXT = { name: 'm2', peerHost: '', peerPort: 0, clientHost: '', clientPort: 0 };
 
 let nowMs = 0;
+let bytesRead = 0;
 let rules: RulesVersion;
 let sentFrames: { to: number; channel: number | undefined }[];
 let reachableIds: number[];
@@ -76,7 +77,7 @@ function createAdmission(options: ConstructorParameters<typeof Admission>[0]): v
     close: async () => {},
     probe: async () => ({ ...hello(), to: ANY_MEMBER }),
     disconnect: (peer) => disconnectedPeers.push(peer),
-    isConnectedFrom: (peer) => connectedPeers.includes(peer),
+    bytesReadFromLive: (peer) => (connectedPeers.includes(peer) ? bytesRead : null),
   });
 }
 
@@ -161,6 +162,10 @@ describe('the admission of a peer', () => {
     expect(admission.checkHandshake(hello(), first)).toBeNull();
     connectedPeers = [2];
     expect(admission.checkHandshake(hello(), first)).toBeNull();
+    // The first process may have lost power, until it is heard again.
+    for (const _attempt of [1, 2])
+      expect(admission.checkHandshake(hello(), second)?.message).toContain('has not timed out yet');
+    bytesRead++;
     expect(admission.checkHandshake(hello(), second)?.message).toContain('runs on a copy of the other');
     expect(exchangeFrames()).toEqual([true, true]);
     connectedPeers = [];

@@ -29,6 +29,7 @@ import {
 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
 import { type Clock } from '../../base/clock.ts';
+import type { FileDisk } from '../../storage/disk/file-disk.ts';
 import { areKindsCompatible, describeStateKind, type StateKind } from '../../storage/disk/state-kind.ts';
 import { NO_BACKUP } from '../../storage/restore/backup-id.ts';
 import { ANY_MEMBER, type HandshakeRejection, type Hello } from '../../transport/handshake.ts';
@@ -52,10 +53,10 @@ const REJECTION_TTL_MS = 5_000;
 const GRACE_ELECTION_TIMEOUTS = 3;
 
 type Transport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' | 'probe' | 'setPeers'> & {
-  /** Closes the connections to a peer. Connectionless transports omit `disconnect` and `isConnectedFrom`. */
+  /** Closes the connections to a peer. Connectionless transports omit `disconnect` and `bytesReadFromLive`. */
   disconnect?(peer: number): void;
-  /** Whether a live process is connected as this peer. */
-  isConnectedFrom?(peer: number): boolean;
+  /** The bytes read on the connection from this peer, or null unless it has sent some recently. */
+  bytesReadFromLive?(peer: number): number | null;
 };
 
 interface Greeting {
@@ -108,6 +109,8 @@ interface Peer {
   rejectedAtMs: number;
   probedAtMs: number;
   probeCount: number;
+  /** Another process that claims this peer's id, and how much the connected one had sent at the first attempt. */
+  contender?: { readonly incarnation: number | undefined; readonly bytesRead: number } | undefined;
 }
 
 export interface AdmissionOptions {
@@ -128,6 +131,8 @@ export interface AdmissionOptions {
   readonly self?: { readonly id: number; readonly name?: string };
   readonly timing?: { readonly electionTimeoutUs?: number };
   readonly restoreGuard?: Pick<RestoreGuard, 'backupId' | 'admits'>;
+  /** Keeps the peers' announcements across restarts. */
+  readonly disk?: Pick<FileDisk, 'identity' | 'updateIdentity'> | undefined;
   readonly logger: TransportLogger;
   readonly clock: Clock;
 }
@@ -189,10 +194,11 @@ export class Admission implements RulesPeers {
     return this.#peers.get(peer)?.greeting?.clusterId !== undefined;
   }
 
-  /** Whether a peer's last greeting announced the extended snapshot format, or null if the peer has not greeted. */
+  /** Whether a peer's last greeting announced the extended snapshot format, or null if that is unknown. */
   supportsExtendedSnapshots(peer: number): boolean | null {
     const greeting = this.#peers.get(peer)?.greeting ?? null;
-    return greeting === null ? null : greeting.supportsExtendedSnapshots === true;
+    if (greeting !== null) return greeting.supportsExtendedSnapshots === true;
+    return this.#options.disk?.identity.extendedSnapshotPeers?.includes(peer) === true ? true : null;
   }
 
   /** Returns a peer's latest greeting, even if the peer has since disconnected. */
@@ -303,10 +309,8 @@ export class Admission implements RulesPeers {
     if (notice !== undefined && notice.name === this.#options.self?.name) this.#ownReplacement?.onNotice(notice);
     if (to === ANY_MEMBER) return null;
     if (this.#ownReplacement?.isAwaitingId === true) return beingReplacedRejection(this.#options.self?.name);
-    const connectedIncarnation = this.#peers.get(member)?.greeting?.incarnation ?? greeting?.incarnation;
-    // A second process must not displace the one that is connected.
-    if (connectedIncarnation !== greeting?.incarnation && this.#transport?.isConnectedFrom?.(member) === true)
-      return secondProcessRejection(member);
+    const conflict = this.#checkIncarnation(member, greeting?.incarnation);
+    if (conflict !== null) return conflict;
     const rejection =
       greeting === null ? this.#cachedRejection(this.#peers.get(member)) : this.#checkGreeting(member, greeting);
     if (rejection === null || greeting !== null) {
@@ -314,7 +318,31 @@ export class Admission implements RulesPeers {
       if (this.#peers.size >= MAX_PEERS) this.#peers.clear();
       this.#peers.set(member, { ...newPeer(joins), greeting, rejection, rejectedAtMs: this.#options.clock.nowMs() });
     }
+    if (rejection === null && greeting !== null) this.#rememberAnnouncement(member, greeting);
     return rejection;
+  }
+
+  /**
+   * A second process must not displace the one that is connected. But the connection of a machine that has lost power
+   * also looks alive for a while, so only data that arrives after the first attempt proves that there are two.
+   */
+  #checkIncarnation(member: number, incarnation: number | undefined): HandshakeRejection | null {
+    const peer = this.#peers.get(member);
+    const bytesRead = this.#transport?.bytesReadFromLive?.(member) ?? null;
+    if (peer === undefined || bytesRead === null || (peer.greeting?.incarnation ?? incarnation) === incarnation)
+      return null;
+    if (peer.contender === undefined || peer.contender.incarnation !== incarnation)
+      peer.contender = { incarnation, bytesRead };
+    return bytesRead > peer.contender.bytesRead ? secondProcessRejection(member) : oldConnectionRejection(member);
+  }
+
+  /** Stores what a peer supports, because it may be down after this member's next start. */
+  #rememberAnnouncement(id: number, { supportsExtendedSnapshots = false }: Greeting): void {
+    const { disk, state } = this.#options;
+    const known = disk?.identity.extendedSnapshotPeers ?? [];
+    if (state === 'store' || known.includes(id) === supportsExtendedSnapshots) return;
+    const peers = supportsExtendedSnapshots ? [...known, id] : known.filter((each) => each !== id);
+    disk?.updateIdentity({ extendedSnapshotPeers: peers.slice(-MAX_PEERS) });
   }
 
   /**
@@ -341,10 +369,10 @@ export class Admission implements RulesPeers {
   #onGreeting(from: number, frame: Uint8Array): void {
     const greeting = decodeGreeting(frame);
     if (greeting === undefined) return;
-    const probedAtMs = this.#peers.get(from)?.probedAtMs ?? Number.NEGATIVE_INFINITY;
-    this.#peers.set(from, { ...newPeer(false), greeting, probedAtMs });
-    // Called for its side effect: it rejects a mismatched peer now, rather than at its first proposal.
-    this.#isAdmitted(from);
+    const { probedAtMs, contender } = this.#getPeer(from);
+    this.#peers.set(from, { ...newPeer(false), greeting, probedAtMs, contender });
+    // This rejects a mismatched peer now, rather than at its first proposal.
+    if (this.#isAdmitted(from)) this.#rememberAnnouncement(from, greeting);
     if (greeting.requestsReply) this.#transport?.send(from, this.encodeGreeting(), CHANNELS.greetings);
   }
 
@@ -516,6 +544,11 @@ function notAddedMessage(peer: number): string {
   const problem = `Member ${peer} belongs to a cluster that does not include this new member, so this member will not bootstrap a second cluster`;
   const remedy = 'PBFT cannot add members: create a cluster on empty directories and restore a backup there';
   return `${problem}. ${remedy}. Or start this member without member ${peer} in its list.`;
+}
+
+function oldConnectionRejection(member: number): HandshakeRejection {
+  const message = `An earlier connection of member ${member} has not timed out yet. That is expected after a power cut, and takes a few seconds.`;
+  return { code: 'DirectoryMismatch', message, isAlreadyLogged: true };
 }
 
 function secondProcessRejection(member: number): HandshakeRejection {

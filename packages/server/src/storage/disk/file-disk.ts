@@ -22,7 +22,10 @@ import {
 import { type DiskLogger, type DiskShortage, ShortageRetrier } from './shortage-retrier.ts';
 import { syncDirectory } from './sync-directory.ts';
 
-type IdentityUpdate = Pick<Identity, 'number' | 'recovered' | 'lostSegment' | 'unusable' | 'successor'>;
+type IdentityUpdate = Pick<
+  Identity,
+  'number' | 'recovered' | 'lostSegment' | 'unusable' | 'successor' | 'extendedSnapshotPeers'
+>;
 
 const MAX_OPEN_FILES = 64;
 const MAX_READ_BYTES = 256 * 1024 * 1024;

@@ -58,6 +58,8 @@ export interface Identity {
    * look like a complete log.
    */
   readonly lostSegment?: string | undefined;
+  /** The peers that have announced that they read snapshots of a user's state in the extended format. */
+  readonly extendedSnapshotPeers?: readonly number[];
   readonly formatVersion: number;
 }
 
@@ -68,9 +70,9 @@ export interface Owner extends Pick<Identity, 'cluster' | 'member' | 'consensus'
 }
 
 const RAFT = 'raft';
-/** The fields that releases up to 0.4.0 wrote. Their checksums cover only some of them. */
-const FIELDS_OF_0_4 =
-  /^(cluster|member|directory|consensus|state|number|joins|backupId|recovered|replaces|unusable|successor|lostSegment|formatVersion)$/;
+/** The fields that a file may have after a release up to 0.4.0 has written it, without a checksum of all of them. */
+const KNOWN_FIELDS =
+  /^(cluster|member|directory|consensus|state|number|joins|backupId|recovered|replaces|unusable|successor|lostSegment|extendedSnapshotPeers|formatVersion)$/;
 
 /** Of the owner, of the member id if there is one, and of all other fields. Earlier releases wrote fewer. */
 type Checksums = readonly (number | null)[];
@@ -185,15 +187,15 @@ function corruptIdentityError(path: string, evidence: string): PolderError {
 function isIntact(identity: Identity, checksums: Checksums): boolean {
   const expected = computeChecksums(identity);
   if (identity.formatVersion !== FORMAT_VERSION) return checksums[0] !== expected[0];
-  if (checksums[ALL_FIELDS_CHECKSUM] === undefined && !isPlausibleFor04(identity)) return false;
+  if (checksums[ALL_FIELDS_CHECKSUM] === undefined && !isPlausible(identity)) return false;
   return expected.every((checksum, i) => checksum === (checksums[i] ?? checksum));
 }
 
 /** Damage to the name of `checksums` makes a file look like an old one, but leaves an unknown field. */
-function isPlausibleFor04(identity: Identity): boolean {
+function isPlausible(identity: Identity): boolean {
   const { state } = identity;
   return (
-    Object.keys(identity).every((field) => FIELDS_OF_0_4.test(field)) && (state === undefined || isStateKind(state))
+    Object.keys(identity).every((field) => KNOWN_FIELDS.test(field)) && (state === undefined || isStateKind(state))
   );
 }
 
