@@ -35,6 +35,7 @@ const EXEMPT_CODES = {
     'SnapshotFailed',
     'SnapshotPostponed',
     'StateDiverged',
+    'TermsRestart',
   ],
   // Members never report this code: they reject invalid initial data earlier, with `InvalidRegisters`.
   coreOnly: ['InvalidInitialData'],

@@ -221,11 +221,21 @@ describe.each(['raft', 'paxos', 'pbft'])('under %s', (consensus) => {
   });
 });
 
-test.each(Object.entries(KINDS))(
+/** Restores m1 at index 1, as 0.3.0 did. A state machine needs a backup of a log without entries for that. */
+async function restoreAtFirstIndex(kind, cluster): Promise<void> {
+  if (kind !== KINDS['a state machine in memory']) return cluster.restore(await createBackup(kind, 'raft'), ['m1']);
+  const file = join(temporaryDirectory(), 'backup');
+  const [member] = await createCluster(kind, 'raft').start(['m1']);
+  await member.backup(file, { local: true });
+  await kind.restore({ file, cluster: 'of-3', dataDirectory: join(cluster.directory, 'm1'), bumpIndex: 0 });
+}
+
+test.each(['the store and its registers', 'a state machine in memory', 'SQLite'])(
   '%s: a directory without a backup id, as from 0.3.0, counts as restored',
-  async (_, kind) => {
+  async (kindName) => {
+    const kind = KINDS[kindName];
     const cluster = createCluster(kind, 'raft');
-    await cluster.restore(await createBackup(kind, 'raft'), ['m1']);
+    await restoreAtFirstIndex(kind, cluster);
     const path = join(cluster.directory, 'm1', 'identity.json');
     writeFileSync(
       path,
@@ -234,3 +244,35 @@ test.each(Object.entries(KINDS))(
     await expectNoService(kind, cluster);
   },
 );
+
+describe.each([
+  ['a state machine in memory', 'raft'],
+  ['a state machine in memory', 'paxos'],
+  ['a state machine in memory', 'pbft'],
+  ['a state machine on disk', 'raft'],
+])('after %s is restored under %s', (kindName, consensus) => {
+  const kind = KINDS[kindName];
+
+  test('no index, term or session id of its predecessors repeats', async () => {
+    const file = join(temporaryDirectory(), 'backup');
+    let cluster = createCluster(kind, consensus);
+    let last = { index: 0, term: 0, token: undefined };
+    // The fourth generation is beyond 2^31.
+    for (let generation = 0; generation < 4; generation++) {
+      const members = await cluster.start();
+      const [member] = members;
+      const session = await member.session(undefined, PATIENT);
+      expect(Number(session.token.id)).toBeGreaterThan(last.index);
+      expect((await member.proposeAt('saved', PATIENT)).term).toBeGreaterThan(last.term);
+      if (last.token !== undefined)
+        await expect((await member.session(last.token)).propose('late')).rejects.toMatchObject({
+          code: 'SessionEnded',
+        });
+      await member.backup(file);
+      last = { ...(await member.proposeAt('unsaved', PATIENT)), token: session.token };
+      await Promise.all(members.map((each) => each.close({ graceful: false })));
+      cluster = createCluster(kind, consensus);
+      await cluster.restore(file);
+    }
+  });
+});

@@ -10,7 +10,7 @@ import { createDataDirectory, encodeInitialRecord } from '../embed/state-machine
 import type { CallOptions } from '../host/calls.ts';
 import { machineKind } from '../storage/disk/state-kind.ts';
 import { syncFile } from '../storage/disk/sync-directory.ts';
-import { firstStoreName } from '../storage/restore/first-log.ts';
+import { deriveFirstTerm, FIRST_INDEX, firstStoreName } from '../storage/restore/first-log.ts';
 import { PAGES_VERSION } from './machine/commands.ts';
 import { REPLICA_FILE } from './machine/snapshot-stream.ts';
 import { encodeState, writeState } from './machine/state-file.ts';
@@ -72,9 +72,12 @@ export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void
   await createDataDirectory(
     dataDirectory,
     owner,
-    () => checksumFiles(suffixes.map((suffix) => `${file}${suffix}`)),
-    async (directory, term) => {
-      const storeDirectory = join(directory, firstStoreName(term));
+    async () => {
+      const checksum = await checksumFiles(suffixes.map((suffix) => `${file}${suffix}`));
+      return { checksum, first: { index: FIRST_INDEX, term: deriveFirstTerm(checksum) } };
+    },
+    async (directory, first) => {
+      const storeDirectory = join(directory, firstStoreName(first));
       const path = join(storeDirectory, REPLICA_FILE);
       await mkdir(storeDirectory, { mode: 0o700 });
       for (const suffix of suffixes) {
@@ -87,9 +90,9 @@ export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void
       const state = { sequence: 0, checksum: replica.checksums.total, calls: new SessionTable(), spool: null };
       await writeState(
         storeDirectory,
-        encodeState({ ...state, record: encodeInitialRecord(term, PAGES_VERSION), usesPages: true }),
+        encodeState({ ...state, record: encodeInitialRecord(first, PAGES_VERSION), usesPages: true }),
       );
-      return firstStoreName(term);
+      return firstStoreName(first);
     },
   );
 }

@@ -230,8 +230,8 @@ function encodeSnapshot(term: number, timekeeperId: number, state: Uint8Array): 
 }
 
 /** Returns the first log record of a PBFT member that starts from this snapshot of its state machine. */
-export function encodeRestoredPbftRecord(state: Uint8Array): Uint8Array {
-  return encodePbftRecord({ type: 'restored', state: encodeSnapshot(FIRST_TERM, 0, state) });
+export function encodeRestoredPbftRecord(state: Uint8Array, term: number): Uint8Array {
+  return encodePbftRecord({ type: 'restored', state: encodeSnapshot(term, 0, state) });
 }
 
 // ── encoding of results  ──────────────────────────────────────────────────────────────────────────────────

@@ -12,9 +12,10 @@ import {
   SessionTable,
   SnapshotDecoder,
   SnapshotEncoder,
+  type SnapshotId,
   snapshotFile,
 } from '@polder/core';
-import { checkArgument, FUNCTION, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
+import { COUNT, checkArgument, FUNCTION, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { Backup, checksumOfBackup, readBackup } from '../../storage/backup/backup.ts';
 import { RoomChecker } from '../../storage/disk/free-space.ts';
@@ -25,7 +26,6 @@ import { withTemporaryFile } from '../../storage/disk/temporary-files.ts';
 import { deriveBackupId } from '../../storage/restore/backup-id.ts';
 import {
   deriveFirstTerm,
-  FIRST_INDEX,
   firstStoreName,
   type RestoredState,
   recordStateInLog,
@@ -39,6 +39,11 @@ import type { DiskStateMachine } from './state-machine.ts';
 import { StateSnapshot, StateSnapshotStage } from './state-snapshot.ts';
 
 const CHUNK_BYTES = 256 * 1024;
+const DEFAULT_INDEX_BUMP = 1_000_000_000;
+/** The number of skipped indexes for each skipped term. */
+const INDEXES_PER_TERM = 1_000;
+/** A Multi-Paxos cluster must begin well below its fixed-owner ballots (see paxos/ballots.ts in core). */
+const MAX_FIRST_PAXOS_TERM = 2 ** 23;
 
 export interface RestoreReplicatedOptions {
   /** A file written by `backup`. */
@@ -55,6 +60,12 @@ export interface RestoreReplicatedOptions {
   readonly stateName?: string;
   /** Creates the state machine. Required for a disk-backed state machine; omit it otherwise. */
   readonly stateMachine?: () => DiskStateMachine<never, unknown, unknown>;
+  /**
+   * Number of log indexes that the new cluster skips after the backup's, so that no fencing token or session id of the
+   * old cluster repeats. Raise it if you restore one backup a second time. All members must use the same value.
+   * Default: a billion.
+   */
+  readonly bumpIndex?: number;
 }
 
 const OPTIONS_VALIDATOR = fields<RestoreReplicatedOptions>(
@@ -66,6 +77,7 @@ const OPTIONS_VALIDATOR = fields<RestoreReplicatedOptions>(
     consensus: oneOf(...Object.keys(PROTOCOLS)),
     stateName: WELL_FORMED_STRING,
     stateMachine: FUNCTION,
+    bumpIndex: COUNT,
   },
   'file',
   'dataDirectory',
@@ -113,28 +125,57 @@ export async function restoreReplicated(options: RestoreReplicatedOptions): Prom
   await createDataDirectory(
     dataDirectory,
     owner,
-    () => checksumOfBackup(file),
-    async (directory, term) => {
-      if (isStateInLog) return (await readState(file)).rest();
-      const stateFile = stateMachine === undefined ? snapshotFile(FIRST_INDEX) : firstStoreName(term);
+    () => planRestore(options),
+    async (directory, first) => {
+      if (isStateInLog) return (await readState(file, first.index)).rest();
+      const stateFile = stateMachine === undefined ? snapshotFile(first.index) : firstStoreName(first);
       const path = join(directory, stateFile);
-      if (stateMachine === undefined) await writeSnapshotFile(await readState(file), path, term);
-      else await restoreOnDisk(stateMachine(), file, path, term);
+      if (stateMachine === undefined) await writeSnapshotFile(await readState(file, first.index), path, first);
+      else await restoreOnDisk(stateMachine(), file, path, first);
       return stateFile;
     },
   );
 }
 
+/** What all members derive from the restored data: its checksum, and the log position at which they begin. */
+interface RestorePlan {
+  readonly checksum: number;
+  readonly first: SnapshotId;
+}
+
+async function planRestore({
+  file,
+  consensus,
+  bumpIndex = DEFAULT_INDEX_BUMP,
+}: RestoreReplicatedOptions): Promise<RestorePlan> {
+  const checksum = (await checksumOfBackup(file)) + bumpIndex;
+  const saved = await readPosition(file);
+  const index = Math.max(1, saved.index + bumpIndex);
+  const term = saved.term + Math.floor(bumpIndex / INDEXES_PER_TERM) + deriveFirstTerm(checksum);
+  if (consensus !== 'paxos' || term <= MAX_FIRST_PAXOS_TERM) return { checksum, first: { index, term } };
+  const message = `A Multi-Paxos cluster cannot begin at term ${term}, so terms begin again. Use indexes as fencing tokens.`;
+  process.emitWarning(message, { code: 'TermsRestart' });
+  return { checksum, first: { index, term: deriveFirstTerm(checksum) } };
+}
+
+async function readPosition(backupPath: string): Promise<SnapshotId> {
+  const decoder = new SnapshotDecoder({ write: () => {}, whole: false });
+  for await (const chunk of readBackup(backupPath)) {
+    decoder.write(chunk);
+    if (decoder.name !== null) return decoder.name;
+  }
+  throw new PolderError('MalformedBytes', 'The backup has no state. Use another backup.');
+}
+
 /**
- * Creates a member's data directory. `computeChecksum` returns a checksum of the data being restored, from which the
- * first term is derived. `writeState` writes the state and returns where it is; if that fails, everything created so
- * far is removed. Throws `NotEmpty` and the errors of `FileDisk.open`.
+ * Creates a member's data directory. `writeState` writes the state and returns where it is; if that fails, everything
+ * created so far is removed. Throws `NotEmpty` and the errors of `FileDisk.open`.
  */
 export async function createDataDirectory(
   path: string,
   owner: Owner,
-  computeChecksum: () => Promise<number>,
-  writeState: (directory: string, term: number) => Promise<RestoredState>,
+  plan: () => Promise<RestorePlan>,
+  writeState: (directory: string, first: SnapshotId) => Promise<RestoredState>,
 ): Promise<void> {
   const isNew = !existsSync(path);
   // Ignore lost+found, which ext4 creates on each new disk.
@@ -142,15 +183,14 @@ export async function createDataDirectory(
   if ((await listContents()).length > 0) {
     throw new PolderError('NotEmpty', `${path} is not empty. Nothing was changed. Choose a new directory.`);
   }
-  const checksum = await computeChecksum();
-  const term = deriveFirstTerm(checksum);
+  const { checksum, first } = await plan();
   let wasOpened = false;
   try {
     await withDisk(path, { ...owner, backupId: deriveBackupId(checksum) }, async (disk, completions) => {
       wasOpened = true;
-      const state = await writeState(disk.directory, term);
+      const state = await writeState(disk.directory, first);
       await syncDirectory(disk.directory);
-      await recordStateInLog(disk, completions, term, state);
+      await recordStateInLog(disk, completions, first, state);
     });
   } catch (error) {
     // If the directory could not be opened, its files may belong to another process.
@@ -162,16 +202,16 @@ export async function createDataDirectory(
 }
 
 /** Converts the backup into a snapshot that has the same user state, but no members or sessions. */
-async function readState(backupPath: string): Promise<StateSnapshot> {
+async function readState(backupPath: string, index: number): Promise<StateSnapshot> {
   const chunks: Uint8Array[] = [];
   let snapshot: StateSnapshot | null = null;
   const stage = new StateSnapshotStage<ExecutionRecord>({
-    readHeader: (reader) => newExecution().readRecord(reader),
+    readHeader: (reader) => newExecution(index).readRecord(reader),
     startDecoding: () => ({ write: (bytes) => chunks.push(new Uint8Array(bytes)), end: () => null }),
     install: ({ version }) => {
       chunks.reverse();
       const encoding = { isStateCopied: true, next: () => chunks.pop() ?? null };
-      snapshot = new StateSnapshot(FIRST_INDEX, newExecution(version).encodeRecord(), encoding);
+      snapshot = new StateSnapshot(index, newExecution(index, version).encodeRecord(), encoding);
     },
   });
   const decoder = new SnapshotDecoder(stage);
@@ -182,8 +222,8 @@ async function readState(backupPath: string): Promise<StateSnapshot> {
   return snapshot;
 }
 
-async function writeSnapshotFile(snapshot: StateSnapshot, snapshotPath: string, term: number): Promise<void> {
-  const encoder = new SnapshotEncoder({ index: FIRST_INDEX, term }, snapshot);
+async function writeSnapshotFile(snapshot: StateSnapshot, snapshotPath: string, first: SnapshotId): Promise<void> {
+  const encoder = new SnapshotEncoder(first, snapshot);
   const target = await open(snapshotPath, 'wx', 0o600);
   try {
     for (let chunk = encoder.read(CHUNK_BYTES); chunk.length > 0; chunk = encoder.read(CHUNK_BYTES)) {
@@ -199,7 +239,7 @@ async function restoreOnDisk(
   machine: DiskStateMachine<never, unknown, unknown>,
   backupPath: string,
   directory: string,
-  term: number,
+  first: SnapshotId,
 ): Promise<void> {
   await mkdir(directory);
   const receiver = new DiskSnapshotReceiver();
@@ -218,22 +258,23 @@ async function restoreOnDisk(
   try {
     const reader = new ByteReader((await Promise.resolve(machine.open(directory))) ?? new Uint8Array(0));
     reader.varint(); // Skip the old term.
-    await Promise.resolve(machine.commit(encodeInitialRecord(term, newExecution().readRecord(reader).version)));
+    const { version } = newExecution(first.index).readRecord(reader);
+    await Promise.resolve(machine.commit(encodeInitialRecord(first, version)));
     await machine.sync?.();
   } finally {
     await Promise.resolve(machine.close());
   }
 }
 
-/** Returns the commit record for a restored state. The record says that all entries up to `FIRST_INDEX` are applied. */
-export function encodeInitialRecord(term: number, version?: number): Uint8Array {
-  return newExecution(version).encodeCommitRecord(term);
+/** Returns the commit record for a restored state. The record says that all entries up to `index` are applied. */
+export function encodeInitialRecord({ index, term }: SnapshotId, version?: number): Uint8Array {
+  return newExecution(index, version).encodeCommitRecord(term);
 }
 
 /**
  * Returns an `Execution` without members, proposals or sessions. `version` is the old cluster's state-machine version.
  */
-function newExecution(version?: number): Execution<unknown> {
+function newExecution(appliedIndex: number, version?: number): Execution<unknown> {
   const execution = new Execution<unknown>({
     run: () => null,
     resultCodec: jsonCodec(),
@@ -244,6 +285,6 @@ function newExecution(version?: number): Execution<unknown> {
     proposals: new SessionTable(),
     sessions: new SessionRecords(),
   };
-  execution.restore({ ...emptyRecord, version: version ?? execution.versionTracker.agreed, appliedIndex: FIRST_INDEX });
+  execution.restore({ ...emptyRecord, version: version ?? execution.versionTracker.agreed, appliedIndex });
   return execution;
 }

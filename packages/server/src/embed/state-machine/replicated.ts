@@ -279,8 +279,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
   }
 
   /**
-   * Like `propose`, but also returns the entry's index and term. They increase monotonically, so they can serve as
-   * fencing tokens.
+   * Like `propose`, but also returns the entry's index and term. The index increases with every command, also across
+   * `restoreReplicated`, so it can serve as a fencing token.
    */
   proposeAt(command: Command, options?: CommandOptions): Promise<ProposalResult<Result>> {
     return this.#propose(command, options, ({ index, term, value }) => ({

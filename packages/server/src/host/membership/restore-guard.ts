@@ -70,8 +70,10 @@ export class RestoreGuard {
   }
 
   #decide(): Verdict {
-    const { phase, cluster = 0, lastIndex, isRepairing } = this.#host.status();
-    if (cluster !== 0 || lastIndex > FIRST_INDEX || phase === 'opening' || isRepairing) return 'proceed';
+    const { phase, cluster = 0, lastIndex, snapshotIndex = lastIndex, isRepairing } = this.#host.status();
+    // A restored state machine begins at a high index. Older directories, which may lack a cluster id, do not.
+    const firstIndex = this.backupId > UNKNOWN_BACKUP ? Math.max(FIRST_INDEX, snapshotIndex) : FIRST_INDEX;
+    if (cluster !== 0 || lastIndex > firstIndex || phase === 'opening' || isRepairing) return 'proceed';
     const { members, self, join } = this.#host.options;
     const peers = members.flatMap(({ id }) => (id === self.id ? null : this.#host.admission.greetingOf(id)) ?? []);
     if (this.backupId !== NO_BACKUP) return this.#decideAsRestored(peers);

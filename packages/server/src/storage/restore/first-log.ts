@@ -1,10 +1,10 @@
 /** Creates a restored member's initial log. The member's store must already be complete. */
-import { assert, type DiskOperation, type DiskResult, Log, type LogRecord } from '@polder/core';
+import { assert, type DiskOperation, type DiskResult, Log, type LogRecord, type SnapshotId } from '@polder/core';
 import { encodeRestoredPbftRecord } from '@polder/core/pbft/internal';
 import { FileDisk } from '../disk/file-disk.ts';
 import type { Owner } from '../disk/identity.ts';
 
-/** All members of a new cluster begin at this index with the same data. */
+/** All members of a restored store or database begin at this index, with the same data. */
 export const FIRST_INDEX = 1;
 /** Upper bound of the first term, small enough to be easy to read in logs. */
 const MAX_FIRST_TERM = 65_521;
@@ -17,8 +17,8 @@ export function deriveFirstTerm(checksum: number): number {
   return 1 + (checksum % MAX_FIRST_TERM);
 }
 
-export function firstStoreName(term: number): string {
-  return `store-${FIRST_INDEX}-${term}`;
+export function firstStoreName({ index, term }: SnapshotId): string {
+  return `store-${index}-${term}`;
 }
 
 /** Opens a data directory for the duration of `write`. Throws the errors of `FileDisk.open`. */
@@ -50,16 +50,16 @@ export type RestoredState = string | Uint8Array;
 export async function recordStateInLog(
   disk: FileDisk,
   completions: Completions,
-  term: number,
+  { index, term }: SnapshotId,
   state: RestoredState,
 ): Promise<void> {
   const records: LogRecord[] =
     typeof state === 'string'
       ? [
           { type: 'vote', term, votedFor: 0 },
-          { type: 'snapshot', index: FIRST_INDEX, term, file: state },
+          { type: 'snapshot', index, term, file: state },
         ]
-      : [journalRecord(FIRST_INDEX, encodeRestoredPbftRecord(state))];
+      : [journalRecord(FIRST_INDEX, encodeRestoredPbftRecord(state, term))];
   await writeNewLog(disk, completions, [records]);
 }
 

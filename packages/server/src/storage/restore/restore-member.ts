@@ -13,6 +13,7 @@ import { deriveBackupId } from './backup-id.ts';
 import {
   type Completions,
   deriveFirstTerm,
+  FIRST_INDEX,
   firstStoreName,
   journalRecord,
   recordStateInLog,
@@ -75,7 +76,7 @@ export async function restoreMember(options: RestoreOptions): Promise<void> {
       ? await restoreStore(disk, completions, source)
       : await readState(source);
     if ((await readRegistersSummary(file)) !== null) await restoreRegisters(options);
-    await recordStateInLog(disk, completions, source.term, state);
+    await recordStateInLog(disk, completions, { index: FIRST_INDEX, term: source.term }, state);
   });
 }
 
@@ -96,7 +97,7 @@ async function restoreStore(disk: FileDisk, completions: Completions, source: Re
   });
   try {
     await fillStore(new DurableKvStateMachine({ storage }), completions, source);
-    return firstStoreName(source.term);
+    return firstStoreName({ index: FIRST_INDEX, term: source.term });
   } finally {
     await storage.close();
   }
@@ -135,7 +136,7 @@ async function fillStore(
     machine.settle('done');
   };
   await runStoreOperation((token) => machine.open(token, 'store-0-0'));
-  await runStoreOperation((token) => machine.stage(token, firstStoreName(term)));
+  await runStoreOperation((token) => machine.stage(token, firstStoreName({ index: FIRST_INDEX, term })));
   const decoder = new SnapshotDecoder(new KvSnapshotRestorer(machine.staging, { skippedRevisions }));
   for await (const chunk of readBackup(file)) {
     decoder.write(chunk);
