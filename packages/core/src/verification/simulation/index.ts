@@ -18,6 +18,7 @@ export type {
   Control,
   Environment,
   Json,
+  MemberGroup,
   MemberStatus,
   Process,
   Protocol,

@@ -102,6 +102,14 @@ export interface ProtocolTypes {
   readonly status: MemberStatus;
 }
 
+/** A named set of members, such as the hosts of one cluster. */
+export interface MemberGroup {
+  readonly name: string;
+  readonly members: readonly number[];
+  /** Whether faults may damage the disks of only a minority of the group. Default: false. */
+  readonly needsMajority?: boolean;
+}
+
 /** What every protocol must report about a member. */
 export interface MemberStatus {
   readonly leads?: boolean;
@@ -128,6 +136,8 @@ export interface Protocol<Types extends ProtocolTypes> {
   readonly askedMembers?: number;
   /** Members that random faults never stop, pause or damage. Their links can still break. Default: none. */
   readonly reliable?: readonly number[];
+  /** Named sets of members, at which `aimAt` can aim faults. Default: none. */
+  readonly groups?: readonly MemberGroup[];
   /**
    * Kinds of bugs that the simulation of this protocol cannot find. The summary of the runs lists them. Default: none.
    */

@@ -3,6 +3,7 @@
  * therefore damages the disks of at most a minority of the members. Within the budget, every violation is a bug. Beyond
  * it, violations and stopped members are expected.
  */
+import type { MemberGroup } from '../protocol.ts';
 import { FAULTS, type Fault } from './fault.ts';
 
 /** Limits on the damage that faults may do in one run. */
@@ -32,8 +33,13 @@ export function isWithinBudget(
   budget: FaultBudget,
   { damagedMembers, haveAllBeenReady }: DamageSoFar,
   fault: Fault,
+  groups: readonly MemberGroup[] = [],
 ): boolean {
   if (fault.type === 'clock') return Math.abs(fault.driftPpm) <= budget.driftPpm;
   if (FAULTS[fault.type].costs === 'nothing' || !('member' in fault)) return true;
-  return haveAllBeenReady && (damagedMembers.has(fault.member) || damagedMembers.size < budget.damagedMembers);
+  if (!haveAllBeenReady) return false;
+  if (damagedMembers.has(fault.member)) return true;
+  const keepsMajority = ({ members, needsMajority = false }: MemberGroup): boolean =>
+    !needsMajority || 2 * members.filter((id) => id === fault.member || damagedMembers.has(id)).length < members.length;
+  return damagedMembers.size < budget.damagedMembers && groups.every(keepsMajority);
 }

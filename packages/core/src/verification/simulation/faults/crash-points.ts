@@ -106,7 +106,10 @@ export class CrashPoints<Types extends ProtocolTypes> extends SerializableState 
       restarted: after.incarnation !== before.incarnation,
     };
     const triggeredPlan = this.#pendingPlans.find(
-      ({ moment, kind }) => isReached[moment] && (moment !== 'sent' || this.#receiverByKind.has(kind)),
+      ({ moment, kind, steps }) =>
+        isReached[moment] &&
+        (moment !== 'sent' || this.#receiverByKind.has(kind)) &&
+        steps.every(({ among }) => among?.includes(member) ?? true),
     );
     const peer = triggeredPlan?.moment === 'sent' ? (this.#receiverByKind.get(triggeredPlan.kind) ?? 0) : 0;
     this.#receiverByKind.clear();

@@ -12,6 +12,7 @@ export {
   type PartitionShape,
   type ShutdownMode,
 } from './fault.ts';
+export { aimAt } from './groups.ts';
 export { Nemesis, type NemesisOptions } from './nemesis.ts';
 export { network } from './networks.ts';
 export { partition } from './partitions.ts';

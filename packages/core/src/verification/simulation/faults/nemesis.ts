@@ -136,8 +136,8 @@ export class Nemesis<Types extends ProtocolTypes> extends SerializableState impl
    * first, so that the cluster gets some work done.
    */
   #startRound(): void {
-    if (this.#randomInt(2) === 0) this.#executeAction({ type: 'recoverAll' });
-    if (this.#randomInt(4) === 0) this.#executeAction({ type: 'heal' });
+    if (this.#randomInt(2) === 0) this.#executeStep({ act: { type: 'recoverAll' } });
+    if (this.#randomInt(4) === 0) this.#executeStep({ act: { type: 'heal' } });
     if (this.#sources.length === 0) return;
     const totalWeight = this.#sources.reduce((sum, source) => sum + source.weight, 0);
     let remainingWeight = this.#randomInt(totalWeight);
@@ -150,7 +150,7 @@ export class Nemesis<Types extends ProtocolTypes> extends SerializableState impl
   }
 
   #schedule(step: PlannedStep): void {
-    if (step.afterUs < 1) return this.#executeAction(step.act, step.source);
+    if (step.afterUs < 1) return this.#executeStep(step);
     this.#lastToken++;
     this.#pendingSteps.set(this.#lastToken, step);
     this.#simulation.timer(this.#actorId, this.#simulation.nowUs + Math.floor(step.afterUs), this.#lastToken);
@@ -159,15 +159,15 @@ export class Nemesis<Types extends ProtocolTypes> extends SerializableState impl
   #runPendingStep(token: number): void {
     const step = this.#pendingSteps.get(token);
     this.#pendingSteps.delete(token);
-    if (step !== undefined) this.#executeAction(step.act, step.source);
+    if (step !== undefined) this.#executeStep(step);
   }
 
-  #executeAction(action: FaultAction, source = ''): void {
-    for (const fault of this.#resolveAction(action, source)) this.#inject(fault, source);
+  #executeStep({ act, source = '', among }: Omit<PlannedStep, 'afterUs'>): void {
+    for (const fault of this.#resolveAction(act, source, among)) this.#inject(fault, source);
   }
 
-  #resolveAction(action: FaultAction, source: string): readonly Fault[] {
-    const leader = this.#pickLeader();
+  #resolveAction(action: FaultAction, source: string, among: PlannedStep['among']): readonly Fault[] {
+    const leader = this.#pickLeader(among);
     switch (action.type) {
       case 'crashLeader':
         return leader === 0 ? [] : [{ type: 'crash', member: leader, power: true }];
@@ -181,7 +181,7 @@ export class Nemesis<Types extends ProtocolTypes> extends SerializableState impl
       case 'await':
         this.#crashPoints.scheduleAt(
           action.moment,
-          action.steps.map((step) => ({ ...step, source })),
+          action.steps.map((step) => ({ ...step, source, among })),
           this.#randomInt,
         );
         return [];
@@ -200,8 +200,8 @@ export class Nemesis<Types extends ProtocolTypes> extends SerializableState impl
    * Returns a member that considers itself the leader, or 0. There may be two, because a partitioned leader may not
    * know of its successor.
    */
-  #pickLeader(): number {
-    const leaders = this.#simulation.ids.filter((id) => this.#simulation.member(id).status()?.leads === true);
+  #pickLeader(among = this.#simulation.ids): number {
+    const leaders = among.filter((id) => this.#simulation.member(id).status()?.leads === true);
     return leaders.length < 2 ? (leaders[0] ?? 0) : (leaders[this.#randomInt(leaders.length)] ?? 0);
   }
 
@@ -210,8 +210,8 @@ export class Nemesis<Types extends ProtocolTypes> extends SerializableState impl
     for (const id of this.#context.ids)
       if (!this.#everReadyMembers.has(id) && this.#context.isReady(id)) this.#everReadyMembers.add(id);
     const haveAllBeenReady = this.#everReadyMembers.size === this.#context.ids.length;
-    if (!isWithinBudget(this.#options.budget, { damagedMembers: this.#damagedMembers, haveAllBeenReady }, fault))
-      return;
+    const damage = { damagedMembers: this.#damagedMembers, haveAllBeenReady };
+    if (!isWithinBudget(this.#options.budget, damage, fault, this.#context.groups)) return;
     if (FAULTS[fault.type].costs === 'damage' && 'member' in fault) this.#damagedMembers.add(fault.member);
     if (source !== '' && !isRepair(fault)) this.#firedSources.add(source);
     this.#options.onFault(fault);
@@ -242,7 +242,8 @@ export function createFaultContext<Types extends ProtocolTypes>(
   return {
     ids: simulation.ids,
     paceUs,
-    leader: () => simulation.ids.find((id) => simulation.member(id).status()?.leads === true) ?? 0,
+    groups: simulation.protocol.groups ?? [],
+    leader: (among = simulation.ids) => among.find((id) => simulation.member(id).status()?.leads === true) ?? 0,
     isReady: (id) => (simulation.member(id).status() ?? { ready: false }).ready !== false,
     steps: (id) => simulation.member(id).world.files.steps,
     isStalled: (id) => simulation.member(id).world.isDiskStalled,

@@ -1,3 +1,4 @@
+import type { MemberGroup } from '../protocol.ts';
 import type { Fault } from './fault.ts';
 
 /** A fault source's read-only view of the cluster. */
@@ -5,8 +6,9 @@ export interface FaultContext {
   readonly ids: readonly number[];
   /** The time scale: the protocol's typical timeout, in microseconds. Fault durations are small multiples of it. */
   readonly paceUs: number;
-  /** Returns a running member that considers itself the leader, or 0. */
-  leader(): number;
+  /** Returns a running member that considers itself the leader, or 0. Default for `among`: all members. */
+  leader(among?: readonly number[]): number;
+  readonly groups?: readonly MemberGroup[];
   /** Whether the `crash` and `blackout` faults target crash points (see `CrashPoint`). Default: no. */
   readonly aims?: boolean;
   /** Whether the member is running and takes part in the protocol. */
@@ -32,6 +34,8 @@ export interface PlannedStep {
   readonly act: FaultAction;
   /** The name of the source that planned the step. The fault scheduler (`Nemesis`) fills it in. */
   readonly source?: string;
+  /** The members among which an instruction finds its leader or its crash point. Default: all. */
+  readonly among?: readonly number[] | undefined;
 }
 
 /**
