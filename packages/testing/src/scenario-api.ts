@@ -5,6 +5,7 @@
 export type { ComparedProtocol } from '@polder/core/simulation';
 export {
   type Always,
+  aimAt,
   blackout,
   type CampaignReport,
   type Check,

@@ -1,5 +1,5 @@
 import { nextTick } from 'node:process';
-import type { ClientOperation, ClientResponse, Control, Json } from '@polder/core/simulator';
+import type { ClientOperation, ClientResponse, Control, Json, MemberGroup } from '@polder/core/simulator';
 import { createGlobalsRunner, withRealGlobals } from '../runtime/globals.ts';
 import type { Host, Program, ProgramsOptions, States } from '../runtime/host.ts';
 import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from '../runtime/protocol.ts';
@@ -33,6 +33,12 @@ export interface Client {
 interface HostOptions {
   /** Whether the host's process, disk and clock are exempt from faults. Its links can still fail. Default: false. */
   readonly reliable?: boolean;
+  /** A name that several hosts share, for `aimAt`. */
+  readonly group?: string;
+  /** Whether faults may damage the disks of only a minority of the host's `group`. Default: false. */
+  readonly needsMajority?: boolean;
+  /** Whether stories omit what the host does, and show only its faults and the calls to it. Default: false. */
+  readonly quiet?: boolean;
 }
 
 /** A host that runs a separate Node program. */
@@ -126,7 +132,13 @@ export async function programWithHarness<State>(
 ): Promise<AsyncProtocol<ProgramTypes>> {
   const { members, hosts = {} } = options;
   const memberNumbers = Array.from({ length: members }, (_, index) => index + 1);
-  const names = new HostNames([...memberNumbers.map((member) => options.hostname?.(member)), ...Object.keys(hosts)]);
+  const quiet = Object.values(hosts).flatMap((host, index) =>
+    (host as HostOptions).quiet === true ? [members + 1 + index] : [],
+  );
+  const names = new HostNames(
+    [...memberNumbers.map((member) => options.hostname?.(member)), ...Object.keys(hosts)],
+    quiet,
+  );
   const application = await loadApplication(file, options, harness);
   const memberSpecs: MemberSpec[] = [
     ...memberNumbers.map((member) => ({
@@ -144,6 +156,8 @@ export async function programWithHarness<State>(
     stopsGracefully: true,
     askedMembers: members,
     reliable: memberSpecs.flatMap(({ reliable }, index) => (reliable === true ? [index + 1] : [])),
+    quiet,
+    groups: listGroups(memberNumbers, hosts),
     blindSpots: [...new Set(Object.values(hosts).flatMap((host) => (host as HostService).blindSpots ?? []))],
     whereOf: (error) =>
       applications.reduce<string | null>((found, { locateError }) => found ?? locateError(error), null),
@@ -151,6 +165,17 @@ export async function programWithHarness<State>(
     readable: getFirstLine,
     start: (host) => startMember(host, memberSpecs[host.member - 1] as MemberSpec, names, options, harness),
   });
+}
+
+/** Returns the group `members`, and the group of each host. A host without a `group` is one under its own name. */
+function listGroups(members: readonly number[], hosts: NonNullable<ProgramOptions['hosts']>): MemberGroup[] {
+  const groups = new Map<string, MemberGroup>([['members', { name: 'members', members }]]);
+  for (const [index, [hostname, host]] of Object.entries(hosts).entries()) {
+    const { group: name = hostname, needsMajority = false } = host as HostOptions;
+    const others = groups.get(name)?.members ?? [];
+    groups.set(name, { name, members: [...others, members.length + 1 + index], needsMajority });
+  }
+  return [...groups.values()];
 }
 
 async function loadHostSpec(
@@ -199,7 +224,7 @@ function startMember<State>(
     setTimer: (afterUs, callback) => simulatorHost.setTimer(afterUs, () => nextTick(callback)),
   };
   const network = new Network(host, names, (connection) => harness.onResponse?.(connection, host));
-  const { polder, state } = createSimulatorGlobal(host);
+  const { polder, state, role } = createSimulatorGlobal(host);
   const env = { MEMBER: String(member), MEMBERS: String(options.members), ...spec.env() };
   const machine = new Machine({
     host,
@@ -240,7 +265,8 @@ function startMember<State>(
     onControl: (command) => {
       for (const { process } of machine.processes) process.emit(CONTROL_EVENT, command);
     },
-    isReady: () => machine.isReady,
+    isReady: () => machine.isReady && role().ready !== false,
+    isLeader: () => role().leads === true,
     turns: () => (network.hasHttp2 ? HTTP2_TICKS : 1),
     onError: (error, event) => machine.onError(error, event),
     onOperation: (id, operation) => {

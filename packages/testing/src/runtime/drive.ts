@@ -167,7 +167,17 @@ async function runSteps<Types extends ProtocolTypes>(
   } finally {
     for (const incarnation of runState.incarnations) incarnation?.end();
     Reflect.deleteProperty(globalThis, CURRENT_SIMULATION);
+    await runCleanups(runState);
   }
+}
+
+/** Ignores the errors of the ended programs, so that none reaches the next run. */
+async function runCleanups({ cleanups }: RunState): Promise<void> {
+  if (cleanups.length === 0) return;
+  const restoreListeners = catchErrors(() => {});
+  await Promise.allSettled(cleanups.splice(0).map((cleanup) => cleanup()));
+  await drainEventLoop();
+  restoreListeners();
 }
 
 export function getRunState<Types extends ProtocolTypes>({ simulation }: Run<Types>): RunState {

@@ -10,6 +10,7 @@ import type {
   ClientResponse,
   Control,
   Json,
+  MemberGroup,
   ProgramAction,
   SimulatedDisk,
 } from '@polder/core/simulator';
@@ -56,6 +57,11 @@ export interface Host {
    * loss.
    */
   step(onCrash: () => void, closeHandles?: () => void): void;
+  /**
+   * Registers a function that frees a native resource when the whole run has ended. Unlike `Program.end`, it may make the
+   * program's code run, because errors are ignored by then.
+   */
+  afterRun(cleanup: () => Promise<void>): void;
   /** Responds to a client's operation. Only the first response counts. */
   answer(id: number, answer: ClientResponse): void;
   /** Records an activity for reports, such as the start of a write. It does not affect the run. */
@@ -115,8 +121,10 @@ export interface Program<Request = ClientOperation> {
   onTerminate?(graceMs: number): void;
   /** Called for the `control` fault. */
   onControl?(command: Control): void;
-  /** Returns false between `onTerminate` and the program's restart. */
+  /** Returns false between `onTerminate` and the program's restart, or while the program reports that it is not ready. */
   isReady?(): boolean;
+  /** Whether the program reports that it is a leader. Otherwise `ProgramsOptions.leads` decides. */
+  isLeader?(): boolean;
   /**
    * Returns how many idle event-loop iterations must pass before an event at this member counts as finished. The
    * simulator uses the greater of this number and `ProgramsOptions.turns`.
@@ -146,6 +154,10 @@ export interface ProgramsOptions<Request, State> {
   readonly stopsGracefully?: boolean;
   /** Members that faults never stop, pause or damage. Default: none. */
   readonly reliable?: readonly number[];
+  /** Members whose actions stories omit. Default: none. */
+  readonly quiet?: readonly number[];
+  /** Named sets of members, at which `aimAt` can aim faults. Default: none. */
+  readonly groups?: readonly MemberGroup[];
   /** Notes for the campaign summary about kinds of bugs that cannot be found with these programs. Default: none. */
   readonly blindSpots?: readonly string[];
   /**

@@ -21,7 +21,7 @@ export interface ProgramStatus {
   readonly member: number;
   /** Whether the member is the leader. */
   readonly leads: boolean;
-  /** False while the member is being replaced after SIGTERM. */
+  /** False while the member is being replaced after SIGTERM, or reports that it is not ready. */
   readonly ready?: boolean;
   /** The state that the program exposes, or null. */
   readonly state: Json;
@@ -59,6 +59,8 @@ export interface RunState {
   readonly coverageCounts: Map<string, number>;
   /** The notes of `Host.noteBlindSpot`, each with its statement. */
   readonly blindSpots: Map<string, string>;
+  /** The functions of `Host.afterRun`. */
+  readonly cleanups: (() => Promise<void>)[];
   /** Counts of the HTTP responses that clients received. Absent until the first response. */
   responses?: ResponseCounts;
   /** Set if `NotSimulated` has ended the run. */
@@ -182,7 +184,8 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
 
   status(): ProgramStatus {
     const state: Json = JSON.parse(JSON.stringify(this.#program?.state?.() ?? null));
-    const leads = state !== null && (this.#options.leads?.(state as State) ?? false);
+    const leads =
+      this.#program?.isLeader?.() === true || (state !== null && (this.#options.leads?.(state as State) ?? false));
     return {
       member: this.#environment.member,
       leads,
@@ -210,10 +213,10 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
     const task = this.#hasEnded ? undefined : this.#tasks.shift();
     if (task === undefined) return false;
     this.#crashPointCount = 0;
-    const { whereOf } = this.#options;
+    const { whereOf, quiet } = this.#options;
     if (whereOf !== undefined && this.#environment.isTold?.() === true) this.#runState.tracer ??= new Tracer(whereOf);
     try {
-      if (this.#runState.tracer === undefined) task();
+      if (this.#runState.tracer === undefined || quiet?.includes(this.#environment.member) === true) task();
       else this.#runState.tracer.onEvent(this.#traceTarget, task);
     } catch (error) {
       this.fail(error);
@@ -380,6 +383,7 @@ export class Incarnation<Request, State> implements Process<ProgramStatus> {
         return files;
       },
       step: (onCrash, closeHandles) => this.#passCrashPoint(onCrash, closeHandles),
+      afterRun: (cleanup) => void this.#runState.cleanups.push(cleanup),
       answer: (id, answer) => {
         if (!this.#mayUseHost('answered a client')) return;
         // Copy the value, so that later mutations by the program do not change the history.

@@ -64,6 +64,7 @@ export function programs<Request = ClientOperation, State = unknown>(
     members,
     askedMembers,
     reliable,
+    groups: options.groups ?? [],
     blindSpots: options.blindSpots ?? [],
     stopsGracefully: options.stopsGracefully ?? false,
     // The version of the fault model.
@@ -103,6 +104,7 @@ export function programs<Request = ClientOperation, State = unknown>(
         strayCallDescription: null,
         coverageCounts: new Map(),
         blindSpots: new Map(),
+        cleanups: [],
       };
       return { ...protocol, frameKinds: kinds.names, begin: () => createRun(options, shared) };
     },

@@ -99,7 +99,10 @@ export class SourceLines {
     const location = this.#locateError({ name: 'Error', message: '', stack: `Error\n    at ${position}` });
     const [, file, line] = /^(.+):(\d+)$/.exec(location ?? '') ?? [];
     if (file === undefined) frame = position.startsWith('node:') ? 'foreign' : 'simulator';
-    else frame = (NODE_MODULES_PATTERN.test(file) ? null : this.#readLine(file, Number(line))) ?? 'foreign';
+    else
+      frame =
+        (NODE_MODULES_PATTERN.test(file) || isLinkedPolder(position) ? null : this.#readLine(file, Number(line))) ??
+        'foreign';
     this.#framesByPosition.set(position, frame);
     return frame;
   }
@@ -125,6 +128,12 @@ function extractCode(lines: readonly string[]): string {
   const indent = new RegExp(`^\\s{0,${Math.max(0, lines[0]?.search(/\S/) ?? 0)}}`);
   const statementLines = lines.slice(0, Math.max(0, closingLineIndex) + 1);
   return statementLines.map((line) => line.replace(indent, '').trimEnd().slice(0, MAX_LINE_CHARACTERS)).join('\n');
+}
+
+/** Whether a position is in the build of one of Polder's packages, which may be linked instead of installed. */
+function isLinkedPolder(position: string): boolean {
+  const [, root] = /^(?:file:\/\/)?(.+)[\\/]dist[\\/]/.exec(position) ?? [];
+  return root !== undefined && readLines(`${root}/package.json`).some((line) => /^\s*"name": "@polder\//.test(line));
 }
 
 function readLines(file: string): readonly string[] {

@@ -8,9 +8,11 @@ const RESERVED_NAME = /^(?:localhost|member-\d+|[\d.]+)$/;
  */
 export class HostNames {
   readonly #hostnames: readonly string[];
+  readonly #quietMembers: readonly number[];
 
   /** `customNames` is ordered by member number. Throws `InvalidHostName`. */
-  constructor(customNames: readonly (string | undefined)[]) {
+  constructor(customNames: readonly (string | undefined)[], quietMembers: readonly number[] = []) {
+    this.#quietMembers = quietMembers;
     this.#hostnames = customNames.map((customName, index) => {
       const name = customName?.toLowerCase() ?? `member-${index + 1}`;
       if (name === `member-${index + 1}` || (HOST_NAME.test(name) && !RESERVED_NAME.test(name))) return name;
@@ -21,6 +23,11 @@ export class HostNames {
 
   getHostname(member: number): string {
     return this.#hostnames[member - 1] ?? `member-${member}`;
+  }
+
+  /** Whether stories omit the bytes that are exchanged with this member. */
+  isQuiet(member: number): boolean {
+    return this.#quietMembers.includes(member);
   }
 
   /** Returns the members that have this name or address. */

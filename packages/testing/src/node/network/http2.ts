@@ -1,6 +1,8 @@
 import * as http from 'node:http';
 import * as http2 from 'node:http2';
+import { setImmediate } from 'node:timers/promises';
 import { type Context, createDispatcher, findCallback, findOptions } from './context.ts';
+import { reportGrpcCall } from './grpc-reports.ts';
 import { createResponseClass, enforceTimeouts, formatHttpDate, getInternalField } from './http.ts';
 import { createListen } from './server.ts';
 import { connectSocket, Socket } from './socket.ts';
@@ -23,14 +25,21 @@ export function createHttp2Module(context: Context): Record<string, unknown> {
     const options = { createConnection, ...userOptions } as http2.ClientSessionOptions;
     const session = http2.connect(authority, options, findCallback(args));
     const request = session.request.bind(session);
-    session.request = (...requestArgs) => withVirtualTimeout(request(...requestArgs), context);
-    return adaptSession(session);
+    const { hostNames } = context.network;
+    const isQuiet = hostNames.findMembers(hostname).some((member) => hostNames.isQuiet(member));
+    session.request = (...requestArgs) => {
+      const stream = withVirtualTimeout(request(...requestArgs), context);
+      const report = isQuiet ? context.host.createCallSiteReporter() : null;
+      if (report !== null) reportGrpcCall(stream, hostname, String(stream.sentHeaders[':path']), report);
+      return stream;
+    };
+    return adaptSession(session, context);
   };
   const adaptServer = <Server extends http2.Http2Server | http2.Http2SecureServer>(server: Server): Server => {
     (server as http2.Http2Server).prependListener('stream', (stream) =>
       addDateHeader(withVirtualTimeout(stream, context), context),
     );
-    (server as http2.Http2Server).prependListener('session', adaptSession);
+    (server as http2.Http2Server).prependListener('session', (session) => adaptSession(session, context));
     return Object.assign(server, { listen: createListen(context) });
   };
   const createSecureServer = (...args: readonly unknown[]): http2.Http2SecureServer => {
@@ -62,6 +71,8 @@ export function createHttp2Module(context: Context): Record<string, unknown> {
   };
 }
 
+/** Node closes a session in several steps, each in an event-loop iteration of its own. */
+const CLOSE_ITERATIONS = 8;
 const SOCKET_PROPERTIES = ['localAddress', 'localPort', 'remoteAddress', 'remoteFamily', 'remotePort', 'servername'];
 const SESSION_PROPERTIES = ['alpnProtocol', 'encrypted'];
 
@@ -69,7 +80,8 @@ const SESSION_PROPERTIES = ['alpnProtocol', 'encrypted'];
  * Makes a session use the simulated socket's addresses and idle timeout. Node wraps a custom socket in an object
  * without addresses, and would measure idle time with the real clock.
  */
-function adaptSession<Session extends http2.Http2Session>(session: Session): Session {
+function adaptSession<Session extends http2.Http2Session>(session: Session, { host }: Context): Session {
+  host.afterRun(() => releaseSession(session));
   const wrapper = getInternalField<{ readonly stream?: unknown }>(session, 'socket');
   const socket = wrapper?.stream;
   if (!(socket instanceof Socket)) return session;
@@ -88,6 +100,16 @@ function adaptSession<Session extends http2.Http2Session>(session: Session): Ses
     return session;
   };
   return session;
+}
+
+/**
+ * Lets the garbage collector take a session, and the simulation that it refers to. Node's native code holds each stream
+ * until it is destroyed, and for ever holds a session whose settings were not acknowledged.
+ */
+async function releaseSession(session: http2.Http2Session): Promise<void> {
+  session.destroy();
+  for (let i = 0; i < CLOSE_ITERATIONS; i++) await setImmediate();
+  for (const key of Reflect.ownKeys(session)) Reflect.deleteProperty(session, key);
 }
 
 /** Makes a stream's `setTimeout` use the member's clock. Reads and writes restart the timer. */

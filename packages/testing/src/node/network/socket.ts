@@ -373,7 +373,7 @@ export class Socket extends Duplex {
   ): void {
     if (this.#connection === null || Reflect.get(this, 'parser') || Reflect.get(this, '_httpMessage')) return;
     const reportAction = this.#context.host.createCallSiteReporter();
-    if (reportAction === null) return;
+    if (reportAction === null || this.#context.network.hostNames.isQuiet(this.#connection.peer)) return;
     this.#hasReportedTraffic = true;
     const { peer, local, remote } = this.#connection;
     const endpoints = [`${this.#context.host.member}:${local.port}`, `${peer}:${remote.port}`];

@@ -2,6 +2,7 @@
  * Gives each simulated process its own version of the JavaScript and web built-ins that could otherwise expose real
  * time or randomness.
  */
+import { getEventListeners } from 'node:events';
 import type { Host } from '../../runtime/host.ts';
 import type { Clock } from '../clock.ts';
 import { type Exports, NotSimulated } from '../not-simulated.ts';
@@ -188,6 +189,13 @@ export function interceptBuiltins(): void {
     if (currentRealm() === null) return Reflect.apply(real, self, args);
     throw new NotSimulated('URL.createObjectURL', 'all members would share the registry of blobs');
   });
+  // Node tracks a listener with the option `signal` in a global registry, which also keeps that signal's other listeners
+  // alive. If one of them refers to the target, the process is never collected.
+  replace(EventTarget.prototype, 'addEventListener', (real, self, args) => {
+    const signal: unknown = (args[2] as { readonly signal?: unknown } | null | undefined)?.signal;
+    if (signal instanceof AbortSignal) currentRealm()?.onEnd(() => removeAbortListeners(signal));
+    return Reflect.apply(real, self, args);
+  });
   // Node sets `Event.timeStamp` and `File.lastModified` from the real clock, in too many places to intercept. Wrap the
   // getters instead, so that each object reports the simulated time at which its timestamp was first read.
   const timestamps = new WeakMap<object, number>();
@@ -205,4 +213,9 @@ export function interceptBuiltins(): void {
     const isFromRealClock = time >= processStartMs && time <= Reflect.apply(real, new File([], ''), []);
     return realm === null || !isFromRealClock ? time : getOrSetTimestamp(self, realm.clock.wallMs());
   });
+}
+
+function removeAbortListeners(signal: AbortSignal): void {
+  for (const listener of getEventListeners(signal, 'abort'))
+    signal.removeEventListener('abort', listener as () => void);
 }
