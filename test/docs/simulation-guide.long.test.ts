@@ -127,3 +127,20 @@ test.each([
   const trace = await expectViolation(await loadScenario(heading, { 'broken.js': program }), excerpt);
   await expectFixed(await loadScenario(heading, { 'repaired.js': program.replace(buggyCode, fixedCode) }), trace, 50);
 });
+
+test('a lock without fencing is found on a simulated cluster, and a guarded write repairs it', async () => {
+  const [tickets = '', ticketsScenario = '', repair = ''] = extractBlocks('A service that uses Polder');
+  const broken = await loadScenario('lock', { 'tickets.js': tickets, 'tickets.scenario.js': ticketsScenario });
+  const [found] = (await run(broken, { seeds: 50, onSeed: ({ violation }) => violation === null })).violations;
+  const seed = found?.seed ?? 0;
+  expect(found?.rule).toBe('Unique');
+  const story = formatStory((await narrateRun(broken, seed)).story, { members: 5, widthColumns: 2_000 });
+  expect(story).toMatch(/sends Put `last \d+` to polder-\d \(\S*tickets\.js:12/);
+  expect(story).not.toMatch(/packages\/|bytes\]|MemberList/);
+
+  const guarded = tickets.replace(/^.*store\.put.*\n/m, repair);
+  const fixed = await loadScenario('guard', { 'tickets.js': guarded, 'tickets.scenario.js': ticketsScenario });
+  const report = await run(fixed, { from: seed, seeds: 3 });
+  expect(report.violations).toEqual([]);
+  expect(report.operations.ok).toBeGreaterThan(15);
+});

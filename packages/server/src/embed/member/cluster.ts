@@ -45,12 +45,13 @@ const MAX_MEMBERS = 31;
 const DEFAULT_TIMEOUT_MS = 30_000;
 const RETRY_MS = 20;
 const WAIT_FIELDS = { timeout: DURATION, signal: WAIT_OPTIONS.signal };
+export const MEMBER_COUNT = createValidator(
+  (value) => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= MAX_MEMBERS,
+  `a number from 1 to ${MAX_MEMBERS}`,
+);
 const OPTIONS = fields<ClusterOptions>({
   ...WAIT_FIELDS,
-  members: createValidator(
-    (value) => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= MAX_MEMBERS,
-    `a number from 1 to ${MAX_MEMBERS}`,
-  ),
+  members: MEMBER_COUNT,
   // `startMember` checks these.
   consensus: ANYTHING,
   timing: ANYTHING,

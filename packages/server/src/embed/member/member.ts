@@ -22,6 +22,7 @@ import { startClientListener } from '../../api/http/listener.ts';
 import { registersMethods } from '../../api/registers/methods.ts';
 import { writeOperationMetrics } from '../../api/store-metrics.ts';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
+import { rejectIfSimulated } from '../../base/simulator.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import { Host } from '../../host/host.ts';
 import type { MachineBinding, StorageLocation } from '../../host/hosted.ts';
@@ -379,13 +380,14 @@ function createSpaceMonitor(
 function createStateMachine(
   location: StorageLocation,
   { storage = 'lmdb' }: MemberOptions,
-  { createStorage = (options) => new LmdbStorage(options) }: MemberEnvironment,
+  { createStorage }: MemberEnvironment,
 ): MachineBinding<KvResult, KvRequest, KvResult, KvMachine> {
   if (location === null || storage === 'memory') {
     const machine = new KvStateMachine();
     return { machine, revision: () => machine.revision() };
   }
-  const store = createStorage(location);
+  if (createStorage === undefined) rejectIfSimulated('LMDB', "Start the member with storage: 'memory'");
+  const store = createStorage?.(location) ?? new LmdbStorage(location);
   const durable = new DurableKvStateMachine({ storage: store, onDamage: location.onDamage });
   const revision = (): number => durable.revision();
   // Defragmentation and the checksum backfill advance with each checkpoint.

@@ -1,8 +1,10 @@
 /** What replicated SQLite and its adapters need beyond the package's manifest. */
 import { createRequire } from 'node:module';
 import { checkNodeVersion, checkPeerVersion, type PeerPackage } from '@polder/core/internal';
+import { rejectIfSimulated } from '../../base/simulator.ts';
 
 export function requireNodeSqlite(): void {
+  rejectIfSimulated('Replicated SQLite', 'Test your SQL on plain `node:sqlite`, which the simulator supports');
   const hasApi = process.getBuiltinModule('node:sqlite') !== undefined;
   checkNodeVersion(hasApi, 'Replicated SQLite', '22.13', process.version);
 }

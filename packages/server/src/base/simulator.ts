@@ -1,0 +1,16 @@
+/** What a member knows of the simulator in `@polder/testing`, which gives each program the global `polder`. */
+import { PolderError } from '@polder/core';
+
+interface Simulator {
+  exposeRole(role: () => { leads: boolean; ready: boolean }): void;
+}
+
+export function findSimulator(): Simulator | null {
+  const { polder } = globalThis as { polder?: Partial<Simulator> };
+  return typeof polder?.exposeRole === 'function' ? (polder as Simulator) : null;
+}
+
+/** Throws `NotSimulated` inside the simulator. Otherwise the feature would fail later, and blame the disk. */
+export function rejectIfSimulated(feature: string, remedy: string): void {
+  if (findSimulator() !== null) throw new PolderError('NotSimulated', `${feature} is not simulated. ${remedy}.`);
+}

@@ -1,0 +1,116 @@
+/** The shipped member inside the simulator, as users run it. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { simulatedCluster } from '@polder/server';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { root } from '@polder/test-support/tree';
+import {
+  aimAt,
+  blackout,
+  crash,
+  directWorkload,
+  disk,
+  leaderChurn,
+  linearizable,
+  play,
+  program,
+  restartAll,
+  rollingRestart,
+  scenario,
+  seconds,
+} from '@polder/testing';
+import { expect, test } from 'vitest';
+
+const TIMING = { timeScaleUs: seconds(0.6), faultPhaseUs: seconds(8), thinkUs: seconds(0.3), timeoutUs: seconds(15) };
+const SERVICE = `
+import { createServer } from 'node:http';
+import { connect } from '${root}/packages/client/dist/index.js';
+const store = await connect(process.env.POLDER.split(','), { timeout: '1m' });
+await store.lock(process.env.MEMBER).catch(() => {});
+createServer((request, response) => {
+  const value = request.url.slice(1);
+  const result = value === 'null' ? store.get('x').then(({ entry }) => entry?.text) : store.put('x', value).then(() => value);
+  result.then((text) => response.end(text ?? 'null'), () => response.destroy());
+}).listen(80);`;
+
+function writeProgram(source: string): string {
+  const file = join(temporaryDirectory(), 'main.mjs');
+  writeFileSync(file, source);
+  return file;
+}
+
+async function createScenario(options = {}) {
+  const { hosts, endpoints } = simulatedCluster(options);
+  const replicas = await program(writeProgram(SERVICE), {
+    members: 4,
+    hosts,
+    env: () => ({ POLDER: endpoints.join() }),
+    operation: async ({ value }, { fetch }) => (await fetch(`http://localhost/${value}`)).json(),
+  });
+  const workload = directWorkload('register', 'register', ({ draw, fresh }) =>
+    draw(2) === 0 ? { f: 'read', key: 'x', value: null } : { f: 'write', key: 'x', value: fresh() },
+  );
+  return scenario({ replicas, clients: 2, ...TIMING })
+    .workload(workload)
+    .check(linearizable());
+}
+
+const listVictims = ({ faultTimes }, type: string): number[] => [
+  ...new Set<number>(faultTimes.flatMap(({ fault }) => (fault.type === type ? [fault.member] : []))),
+];
+
+test.each([
+  ['raft', 1],
+  ['paxos', 2],
+])('under %s, damage hits one of three members, which need no operator (seed %i)', async (consensus, seed) => {
+  const sources = [disk.lost(), disk.lost(), blackout()].map((source) => aimAt('polder', source));
+  const withFaults = (await createScenario({ consensus })).faults(...sources);
+  const report = await play(withFaults, seed);
+  expect(report.violation).toBeNull();
+  expect(listVictims(report, 'wipe')).toHaveLength(1);
+  expect((await play(withFaults, seed)).hash).toBe(report.hash);
+});
+
+test.each([
+  ['polder', 'crash', [crash(), leaderChurn(), restartAll()], [5, 6, 7]],
+  ['members', 'crash', [crash(), leaderChurn(), restartAll()], [1, 2, 3, 4]],
+  ['polder', 'terminate', [rollingRestart()], [5, 6, 7]],
+])('faults that aim at %s %s only its hosts', async (group, type, sources, ids) => {
+  const report = await play((await createScenario()).faults(...sources.map((source) => aimAt(group, source))), 1);
+  expect(report.violation).toBeNull();
+  expect(listVictims(report, type)).not.toEqual([]);
+  expect(ids).toEqual(expect.arrayContaining(listVictims(report, type)));
+});
+
+test('a finished run with gRPC clients can be collected', async () => {
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc');
+  const withFaults = (await createScenario()).faults(crash());
+  const simulations: WeakRef<object>[] = [];
+  for (const seed of [1, 2, 3])
+    await play(withFaults, seed, { onBegin: ({ simulation }) => void simulations.push(new WeakRef(simulation)) });
+  const countSurvivors = (): number => {
+    collect();
+    return simulations.filter((each) => each.deref() !== undefined).length;
+  };
+  // The driver keeps the last run.
+  await expect.poll(countSurvivors, { timeout: 10_000 }).toBeLessThanOrEqual(1);
+});
+
+test.each([
+  ['index.js', "startMember({ dataDirectory: '/data' })", "storage: 'memory'"],
+  ['sqlite/index.js', "replicatedSqlite({ dataDirectory: '/data' })", 'is not simulated'],
+])('what cannot be simulated says so: %s', async (entry, call, advice) => {
+  const file = writeProgram(`import * as api from '${root}/packages/server/dist/${entry}'; await api.${call};`);
+  const replicas = await program(file, { members: 1, operation: () => null });
+  expect((await play(scenario({ replicas }), 1)).skipReason).toContain(advice);
+});
+
+test('invalid options are rejected before a run', () => {
+  for (const options of [{ members: 0 }, { consensus: 'pbft' }, { timing: { heartbeatUs: 'x' } }, { size: 3 }])
+    expect(() => simulatedCluster(options)).toThrow(
+      expect.objectContaining({ code: expect.stringMatching(/^Invalid/) }),
+    );
+});
