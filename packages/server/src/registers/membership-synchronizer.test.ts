@@ -12,7 +12,10 @@ afterEach(() => void vi.useRealTimers());
  * - `voters`: the registers' voters.
  * - `voting`: those of `voters` that the leader has heard from in the current membership epoch.
  */
-function createLeader({ members, voters, voting }: Record<'members' | 'voters' | 'voting', number[]>) {
+function createLeader(
+  { members, voters, voting }: Record<'members' | 'voters' | 'voting', number[]>,
+  phase = 'running',
+) {
   const configuration = { joint: false, members: members.map((id) => ({ id, votes: true, directory: id - 1 })) };
   const machine = { registers: { epoch: 1, first: [1], members, voters, before: [1] }, rules: { agreed: 2 } };
   const submit = vi.fn();
@@ -20,7 +23,7 @@ function createLeader({ members, voters, voting }: Record<'members' | 'voters' |
     { checks: SYSTEM_CLOCK, machine, requests: { submit }, status: () => ({ role: 'leader', configuration }) as never },
     1,
     {
-      status: () => ({ phase: 'running', membership: machine.registers, voting }) as never,
+      status: () => ({ phase, membership: machine.registers, voting }) as never,
       changeMembership() {},
       setRulesVersion() {},
       open() {},
@@ -56,4 +59,12 @@ describe('while the registers have fewer voters than the cluster', () => {
     synchronizer.check();
     expect(submit).toHaveBeenCalledTimes(2);
   });
+});
+
+it('a leader whose registers have failed removes nobody but itself for a minute after a change', () => {
+  const { synchronizer } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2, 3], voting: [] }, 'failed');
+  expect(synchronizer.findRemovalBlocker([1, 3, 4])).toContain("the leader's registers are not running");
+  expect(synchronizer.findRemovalBlocker([2, 3, 4])).toBeNull();
+  vi.advanceTimersByTime(60_000);
+  expect(synchronizer.findRemovalBlocker([1, 3, 4])).toBeNull();
 });

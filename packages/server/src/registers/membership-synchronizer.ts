@@ -125,13 +125,14 @@ export class MembershipSynchronizer {
     this.check();
     const status = this.#registers.status();
     const hasTimedOut = performance.now() >= this.#lastChangeMs + MAX_WAIT_MS;
-    if (
-      hasTimedOut ||
-      status === null ||
-      status.phase !== 'running' ||
-      this.#cluster.machine.rules.agreed < MIN_RULES_VERSION
-    )
-      return null;
+    if (hasTimedOut || this.#cluster.machine.rules.agreed < MIN_RULES_VERSION) return null;
+    if (status?.phase !== 'running') {
+      // Only the registers know who has their data. This member has none, so it alone may go.
+      const others = this.#cluster.status().configuration.members.filter(({ id }) => id !== this.#member);
+      return others.every(({ id }) => members.includes(id))
+        ? null
+        : "Cannot remove the member yet: the leader's registers are not running. Transfer the leadership, or try again in a minute.";
+    }
     const isSafe = mayAdvanceEpoch(status.membership, status.voting, { members, voters: [] });
     if (isSafe && !this.#mustWaitForVoters(status, members)) return null;
     return 'Cannot remove the member yet: the registers are still applying the previous membership change. Try again in a moment.';
