@@ -4,12 +4,6 @@
  */
 import { KV_ERRORS, type KvErrorCode, type KvResponse, type RequestOp, type ResponseOp } from '@polder/core/kv';
 import {
-  createHeader,
-  decodeRequest,
-  encodeResponse,
-  keyValueToWire,
-} from '../../../../../examples/shop/store/wire.ts';
-import {
   LeaseGrantRequest,
   LeaseGrantResponse,
   LeaseKeepAliveRequest,
@@ -29,6 +23,7 @@ import { GrpcTransport } from '../../transport/grpc/grpc-transport.ts';
 import type { MemberCallOptions, MemberConnection } from '../../transport/grpc/member-connection.ts';
 import type { MemberEvent, MemberRequest, MemberResult } from '../../transport/in-process/embedded-member.ts';
 import type { VirtualProcess } from '../virtual-server.ts';
+import { createHeader, decodeRequest, encodeResponse, keyValueToWire } from './wire.ts';
 
 /** How long a read waits for an unresponsive member before the client fails over. */
 const UNRESPONSIVE_TIMEOUT_MS = 2_000;
