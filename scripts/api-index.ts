@@ -1,5 +1,5 @@
 /** Decides what the API reference shows: the names in docs/reference/api.md, and samples of the manual as their examples. */
-import { tableRows } from '@polder/test-support/markdown';
+import { extractCodeBlocks, tableRows } from '@polder/test-support/markdown';
 import { documentationPages, readRepoFile } from '@polder/test-support/tree';
 
 export const API_PAGE = 'docs/reference/api.md';
@@ -29,9 +29,7 @@ export function readEntryPoints(): EntryPoint[] {
 export function readSamples(): Sample[] {
   return documentationPages()
     .filter((page) => page.startsWith('docs/') && page !== 'docs/guides/migrating.md')
-    .flatMap((page) =>
-      [...readRepoFile(page).matchAll(/^```[jt]s\n(.*?)^```/gms)].map(([, code = '']) => ({ page, code })),
-    )
+    .flatMap((page) => extractCodeBlocks(readRepoFile(page), 'js', 'ts').map((code) => ({ page, code })))
     .sort((a, b) => a.code.length - b.code.length);
 }
 
@@ -39,6 +37,7 @@ export function readSamples(): Sample[] {
 export function findExample(samples: readonly Sample[], specifier: string, name: string): Sample | undefined {
   const importPattern = new RegExp(`^import \\{[^}]*\\b${name}\\b[^}]*\\} from '${specifier}';`, 'm');
   const callPattern = new RegExp(`(?<![\\w.])${name}\\(`);
+  // Other packages' samples also call functions named `check` or `program`, so the simulator's must be imported.
   return (
     samples.find(({ code }) => importPattern.test(code)) ??
     samples.find(

@@ -3,6 +3,7 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { extractCodeBlocks } from '@polder/test-support/markdown';
 
 const run = promisify(execFile);
 const compiler = fileURLToPath(new URL('../../node_modules/typescript/bin/tsc', import.meta.url));
@@ -15,7 +16,7 @@ export async function readSamples(...pages: string[]): Promise<string[]> {
   const texts = await Promise.all(
     pages.map((page) => readFile(new URL(`../../docs/${page}.md`, import.meta.url), 'utf8')),
   );
-  return [...texts.join('').matchAll(/^ *```ts\n(.*?)^ *```$/gms)].map(([, code = '']) => code);
+  return extractCodeBlocks(texts.join(''), 'ts');
 }
 
 /**

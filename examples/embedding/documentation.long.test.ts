@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { extractCodeBlocks } from '@polder/test-support/markdown';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 const run = promisify(execFile);
@@ -22,7 +23,7 @@ afterEach(async () => {
 /** Returns the code blocks of a page that are standalone programs. */
 async function readPrograms(page: string): Promise<string[]> {
   const text = await readFile(new URL(`../../docs/${page}.md`, import.meta.url), 'utf8');
-  return [...text.matchAll(/^```ts\n(import [^`]+)```$/gm)].map(([, program = '']) => program);
+  return extractCodeBlocks(text, 'ts').filter((code) => /^import [^`]+$/.test(code));
 }
 
 /** Runs the program in a child process, which must exit by itself, and returns its stdout. */

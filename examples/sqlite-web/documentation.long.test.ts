@@ -3,11 +3,12 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { extractCodeBlocks } from '@polder/test-support/markdown';
 import { afterEach, expect, it } from 'vitest';
 
 const FOLDER = join(import.meta.dirname, 'dist', 'documented');
 const PAGE = readFileSync(new URL('../../docs/guides/sqlite-orms.md', import.meta.url), 'utf8');
-const PROGRAMS = [...PAGE.matchAll(/^```ts\n(.*?)^```$/gms)].map(([, program = '']) => program);
+const PROGRAMS = extractCodeBlocks(PAGE, 'ts');
 
 afterEach(() => rmSync(FOLDER, { recursive: true, force: true }));
 

@@ -7,6 +7,12 @@ export function withoutCodeBlocks(page: string): string {
   return page.replace(/^ *```[\s\S]*?^ *```/gm, '');
 }
 
+/** Returns the content of the code blocks in these languages, including those inside lists. */
+export function extractCodeBlocks(page: string, ...languages: readonly string[]): string[] {
+  const blocks = [...page.matchAll(/^ *```(\w*).*\n([\s\S]*?)^ *```/gm)];
+  return blocks.flatMap(([, language = '', code = '']) => (languages.includes(language) ? [code] : []));
+}
+
 /** Returns each line of a page's code blocks, and each inline code span. */
 export function extractCode(page: string): string[] {
   const blocks = [...page.matchAll(/^ *```.*\n([\s\S]*?)^ *```/gm)].flatMap(([, block = '']) =>
