@@ -62,6 +62,8 @@ export class OpenStore {
   readonly machine: KvStateMachine;
   /** Log position of the last durable checkpoint. */
   durablePosition: Position = START_POSITION;
+  /** The number of tasks that wait for a checkpoint, which is then not delayed for a light load. */
+  checkpointWaiters = 0;
   readonly #onDamage: () => void;
   #damage: PolderError | null = null;
 

@@ -46,7 +46,6 @@ import { checkRegistersSettings, type RegistersSettings } from '../../registers/
 import { LmdbStorage } from '../../storage/lmdb-storage.ts';
 import { DEFAULT_QUOTA_BYTES, SpaceMonitor, type SpaceMonitorOptions } from '../../storage/space-monitor.ts';
 import { DAMAGED_STORE } from '../../storage/store-name.ts';
-import { isDefragmentWaiting } from '../../store/integrity/defragment.ts';
 import { IntegrityMonitor, isDamaged } from '../../store/integrity/integrity-monitor.ts';
 import { LeaseKeeper } from '../../store/lease/lease-keeper.ts';
 import { writeLeaseMetrics } from '../../store/lease/metrics.ts';
@@ -393,7 +392,7 @@ function createStateMachine(
   // Defragmentation and the checksum backfill advance with each checkpoint.
   const isAwaited = (): boolean => {
     const { openStore } = durable;
-    return openStore !== null && (isDefragmentWaiting(openStore) || openStore.checksummedEngine.state !== 'complete');
+    return openStore !== null && (openStore.checkpointWaiters > 0 || openStore.checksummedEngine.state !== 'complete');
   };
   const sizes = { checkpoints: { lightLoadCheckpointUs: LIGHT_LOAD_CHECKPOINT_US, isAwaited } };
   return { machine: durable, durable, sizes, revision, usage: () => store.usage(), close: () => store.close() };

@@ -8,13 +8,6 @@ const VERIFY_STEP_BYTES = 256 * 1024;
 /** After this timeout, the file is rewritten even if a compaction is not on disk yet. */
 const COMPACTION_TIMEOUT_MS = 60_000;
 
-/** How many defragmentations wait for a checkpoint of each store. */
-const waiterCounts = new WeakMap<OpenStore, number>();
-
-export function isDefragmentWaiting(store: OpenStore): boolean {
-  return (waiterCounts.get(store) ?? 0) > 0;
-}
-
 /** Verifies and rewrites the member's store file, if it has one. Throws the errors of `LmdbEngine.defragment`. */
 export async function defragmentStore(host: KvHost, signal: AbortSignal): Promise<void> {
   const { machine, options } = host;
@@ -47,11 +40,11 @@ async function waitForDurableCompaction({ requests }: KvHost, store: OpenStore, 
   const waitUntil = (condition: () => boolean): Promise<void> =>
     requests.waitUntil(() => condition() || store.damage !== null, { signal }).catch(() => undefined);
   await waitUntil(() => !store.machine.versions.isCompacting);
-  waiterCounts.set(store, (waiterCounts.get(store) ?? 0) + 1);
+  store.checkpointWaiters++;
   // Wait for two checkpoints, because the one in progress may have started before the compaction ended.
   for (let checkpoints = 0; checkpoints < 2; checkpoints++) {
     const { durablePosition } = store;
     await waitUntil(() => store.overlayBytes === 0 || store.durablePosition !== durablePosition);
   }
-  waiterCounts.set(store, (waiterCounts.get(store) ?? 1) - 1);
+  store.checkpointWaiters--;
 }
