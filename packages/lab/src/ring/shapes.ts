@@ -139,11 +139,12 @@ const FADE_OUT = 0.06;
 
 export function ringShapes(scene: Scene, layout: Layout): RingShapes {
   const partitionBoundary = getPartitionBoundary(layout, scene.cuts);
+  const termLabel = termName(scene);
   const replicas = scene.members.flatMap((member) => {
     const position = layout.positions[member.id - 1];
     return position === undefined
       ? []
-      : [replicaShape(member, placeDescription(position, layout, partitionBoundary), scene, layout)];
+      : [replicaShape(member, placeDescription(position, layout, partitionBoundary), termLabel, scene, layout)];
   });
   const showsLabels = scene.messagesInFlight.filter(({ label }) => label !== '').length <= MAX_LABELS;
   const messages = scene.messagesInFlight
@@ -182,6 +183,7 @@ export function placeDescription(
 /** Whether the message's label would hide a log entry. In a narrow picture, links run through the logs. */
 function coversLog({ x, y, label }: MessageShape, replicas: readonly ReplicaShape[], { isNarrow }: Layout): boolean {
   if (!isNarrow || label === '') return false;
+  // Shapes are computed without a canvas, so this estimates the width that `drawLabel` measures.
   const halfWidth = label.length * 3.3 + 7;
   const overlaps = (cell: CellShape): boolean =>
     Math.abs(x - cell.x - cell.width / 2) < halfWidth + cell.width / 2 &&
@@ -208,7 +210,13 @@ const ROLES: { readonly [style in ReplicaStyle]: string } = {
   stopped: 'stopped',
 };
 
-function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Scene, layout: Layout): ReplicaShape {
+function replicaShape(
+  member: SceneMember,
+  position: ReplicaPosition,
+  termLabel: string,
+  scene: Scene,
+  layout: Layout,
+): ReplicaShape {
   const { name, isByzantine, log, paused, role, term, votes, read, pendingWrite } = member;
   const bubble = pendingWrite === undefined ? read && (read.answer ?? 'x?') : `${pendingWrite} waits`;
   const style = memberStyle(member);
@@ -224,7 +232,7 @@ function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Sce
   const roleName = paused ? 'paused' : isRoleless && style === 'follower' ? '' : ROLES[style];
   const roleText = member.roleLabel || roleName + (isByzantine === true ? ', lies' : '');
   const { count, length } = STATE_TEXT_LIMITS[side === 'below' ? 'below' : 'beside'];
-  const termText = `${termName(scene)} ${term}`;
+  const termText = `${termLabel} ${term}`;
   const action = style === 'stopped' ? 'start' : 'stop';
   return {
     ...position,
