@@ -34,6 +34,26 @@ jobs:
         if: ${{ !cancelled() }}
         with: { name: "part-${{ matrix.part }}", path: polder-traces }
 
+  # The shipped member in the simulator.
+  server:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix: { scenario: [randomFaults, aimedFaults, divergedMember, embeddedState] }
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with: { node-version: 24, cache: npm }
+      - run: npm ci
+      - run: npm run hunt:server -- --export "$SCENARIO" --from "$FROM" --seeds 400 --keep-going
+        env:
+          SCENARIO: ${{ matrix.scenario }}
+          FROM: ${{ inputs.from }}
+      - uses: actions/upload-artifact@v4
+        if: ${{ failure() }}
+        with: { name: "server-${{ matrix.scenario }}", path: polder-traces }
+
   # The searches in the tests, with their full seed counts instead of CI's samples.
   tests:
     runs-on: ubuntu-latest

@@ -29,11 +29,15 @@ async function start(options: object) {
   return member;
 }
 
-function startCluster(getOptions: (name: string) => object, names = ['a', 'b', 'c']) {
+function createStarter(getOptions: (name: string) => object) {
   const members = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
   const network = new LocalNetwork();
-  const startOne = (name: string) => start({ members, network, name, ...getOptions(name) });
-  return Promise.all(names.map(startOne));
+  return (name: string) => start({ members, network, name, ...getOptions(name) });
+}
+
+function startCluster(getOptions: (name: string) => object) {
+  const startOne = createStarter(getOptions);
+  return Promise.all([startOne('a'), startOne('b'), startOne('c')]);
 }
 
 afterEach(() => void vi.restoreAllMocks());
@@ -77,7 +81,8 @@ test('a dead member that has announced its support postpones no snapshot, even a
   await Promise.all(old.map((member) => member.propose('a')));
   await expect.poll(() => readFileSync(join(directory, 'a', 'identity.json'), 'utf8')).toMatch(/Peers":\[\d,\d\]/);
   await Promise.all(old.map((member) => member.close({ graceful: false })));
-  const [a] = await startCluster(getOptions, ['a', 'b']);
+  const startOne = createStarter(getOptions);
+  const [a] = await Promise.all([startOne('a'), startOne('b')]);
   await a.propose('b');
   await a.snapshot();
   expect(a.health().snapshotIndex).toBeGreaterThan(0);

@@ -17,7 +17,7 @@ async function sendRequest({ clientUrl }: Member, request: object): Promise<void
 /** Starts m1, and adds m2 as a voter. Both stop before m2 is promoted. */
 async function addWithoutPromotion(isRunning: boolean) {
   const directory = temporaryDirectory();
-  const [first, second] = await loopbackMembers(2);
+  const [first = expect.fail(), second = expect.fail()] = await loopbackMembers(2);
   const founderOptions = { name: 'm1', members: [first], dataDirectory: join(directory, 'm1') };
   const joinerOptions = { name: 'm2', members: [second], join: true, dataDirectory: join(directory, 'm2') };
   const founder = await track(startMember(founderOptions));
@@ -57,7 +57,7 @@ test('its demotion is final', async () => {
   await sendRequest(founder, { type: 'change', changes: [{ type: 'promote', member: 2 }], waits: true });
   await sendRequest(founder, { type: 'change', changes: [{ type: 'demote', member: 2 }] });
   // The leader claims this slot in a later check, which would also promote m2.
-  const third = (await loopbackMembers(3))[2];
+  const third = (await loopbackMembers(3))[2] ?? expect.fail();
   await sendRequest(founder, { type: 'add', host: '127.0.0.1', port: third.peerPort, keepsPlaceFor: 'voter' });
   await track(startMember({ name: 'm3', members: [third], join: true }));
   await expect.poll(() => founder.membership.list().find(({ name }) => name === 'm3')?.votes).toBe(true);

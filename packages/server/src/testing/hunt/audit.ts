@@ -1,0 +1,79 @@
+/** The checks after the faults: every member votes, serves, and holds everything that was acknowledged. */
+import { oracle } from './current-oracle.ts';
+import { SERVICE_COUNT } from './hosts.ts';
+import { request } from './member-requests.ts';
+
+const ALL_KEYS = { key: 'AA==', range_end: 'AA==' };
+/** The audit's own registers, and those on which members need not agree. */
+const UNCOMPARED_REGISTER = /^(audit|weak\/)/;
+
+let auditedRevision = null;
+
+/** Throws what is still missing. Whatever time cannot repair is reported to the oracle instead. */
+export async function audit() {
+  const hosts = oracle.placedHosts;
+  const registersByHost = [];
+  for (const host of hosts) {
+    await checkServes(host, hosts.length);
+    await checkStore(host);
+    registersByHost.push(await checkRegisters(host));
+  }
+  expect(new Set(registersByHost).size === 1, `the registers differ: ${registersByHost.join(' against ')}`);
+  auditedRevision ??= Number((await request(hosts[0], '/v3/kv/range', { key: btoa('k0') })).header.revision);
+  for (let service = 1; service <= SERVICE_COUNT; service++)
+    expect(oracle.watchPositions[service] > auditedRevision, `the watch of service ${service} lags`);
+}
+
+function expect(condition, problem) {
+  if (!condition) throw new Error(problem);
+}
+
+async function checkServes(host, memberCount) {
+  const { members } = await request(host, '/polder/status');
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  expect(members.length === memberCount && voters.length === memberCount, `${host} lists ${JSON.stringify(members)}`);
+  for (const path of ['/health', '/readyz', '/readyz/registers']) await request(host, path);
+  await request(host, '/v3/kv/put', { key: btoa('audit'), value: btoa(host) });
+  for (const level of ['strong', 'eventual'])
+    await request(host, '/polder/registers/write', { key: `audit-${level}`, value: host, level, timeoutMs: 3_000 });
+}
+
+async function checkStore(host) {
+  // Operations that end during the read must not count.
+  const { acknowledged, notApplied } = structuredClone({
+    acknowledged: oracle.acknowledged,
+    notApplied: oracle.notApplied,
+  });
+  const { kvs } = await request(host, '/v3/kv/range', ALL_KEYS);
+  const values = new Map(kvs.map(({ key, value = '' }) => [atob(key), atob(value)]));
+  const list = JSON.parse(values.get('list') ?? '[]');
+  const lost = [
+    ...[...acknowledged.keys].filter((key) => !values.has(key)),
+    ...acknowledged.listItems.filter((item) => !list.includes(item)),
+  ];
+  if (lost.length > 0) oracle.fail('No lost write', `${host} lacks ${lost.join(', ')}`);
+  const applied = [
+    ...[...notApplied.keys].filter((key) => values.has(key)),
+    ...notApplied.listItems.filter((item) => list.includes(item)),
+  ];
+  if (applied.length > 0)
+    oracle.fail('Outcomes are true', `${applied.join(', ')} failed as not applied, but ${host} has it`);
+  if (new Set(list).size < list.length) oracle.fail('At most once', `the list is ${list.join()}`);
+  for (const [key, value] of values) {
+    if (key.startsWith('done/') && value !== '1') oracle.fail('At most once', `${key} was committed ${value} times`);
+    expect(!key.startsWith('leased/'), `the leased key ${key} still exists`);
+  }
+  for (const job of acknowledged.jobs) expect(values.has(`done/${job}`), `job ${job} has not run`);
+}
+
+/** Returns the registers on which all members must agree, as text. */
+async function checkRegisters(host) {
+  const { entries } = await request(host, '/polder/registers/range', { prefix: '', limit: 10_000 });
+  const keys = new Set(entries.map(({ key }) => key));
+  for (const key of oracle.acknowledged.registers) expect(keys.has(key), `${host} lacks the register ${key}`);
+  const items = entries.flatMap(({ key, value }) => (key === 'siblings/set' ? JSON.parse(value) : []));
+  for (const item of oracle.acknowledged.siblings)
+    expect(items.includes(item), `${host} lacks the sibling item ${item}`);
+  const lines = entries.flatMap(({ key, value }) => (UNCOMPARED_REGISTER.test(key) ? [] : [`${key}=${value}`]));
+  return lines.toSorted().join(' ');
+}

@@ -1,0 +1,119 @@
+/**
+ * Aimed faults. Each seed begins one incident, such as a lost disk, and strikes just after members log a step of their
+ * recovery. Random faults rarely hit those moments.
+ */
+import { HOSTS } from './hosts.ts';
+
+const INCIDENTS = [
+  ['wipe'],
+  ['members'],
+  ['members'],
+  ['wipe', 'members'],
+  ['registers'],
+  ['registers', 'members'],
+  ['log'],
+  ['snapshot'],
+  ['deleteAll'],
+  ['deleteRegisters'],
+  ['full'],
+  ['full', 'members'],
+];
+const STEP = /replacement|claimed|voter|^started|space|full|registers|^operator/;
+const FREQUENT_STEP = /leader changed|snapshot/;
+const MAX_STRIKES = 7;
+
+export function beginIncident(oracle) {
+  const victim = oracle.pick(HOSTS.slice(0, 3));
+  const startUs = 1_200_000 + oracle.draw(1_500_000);
+  for (const kind of oracle.pick(INCIDENTS)) {
+    oracle.note(`the incident is ${kind} at ${victim}`);
+    planDamage(oracle, kind, victim, startUs);
+  }
+  const oneIn = 2 + oracle.draw(4);
+  let strikeCount = 0;
+  oracle.onLog = (host, { msg }) => {
+    const odds = FREQUENT_STEP.test(msg) ? 4 * oneIn : STEP.test(msg) ? oneIn : 0;
+    if (odds > 0 && oracle.draw(odds) === 0 && strikeCount++ < MAX_STRIKES) strike(oracle, host, victim);
+  };
+}
+
+function planDamage(oracle, kind, victim, startUs) {
+  const member = oracle.numberOf(victim);
+  switch (kind) {
+    case 'members':
+      for (let us = oracle.draw(2_000_000); us < 9_000_000; us += 1_000_000)
+        oracle.after(us, () => (oracle.isChangeWanted = true));
+      return;
+    case 'wipe':
+      oracle.after(startUs, { type: 'wipe', member });
+      return oracle.after(startUs + oracle.draw(1_500_000), { type: 'restart', member });
+    case 'deleteAll':
+    case 'deleteRegisters':
+      return oracle.after(startUs, () => (oracle.deleteWhileRunning[victim] = kind === 'deleteAll' ? '' : 'registers'));
+    case 'full':
+      oracle.after(startUs, { type: 'diskFull', member, full: true });
+      return oracle.after(startUs + 1_000_000 + oracle.draw(5_000_000), { type: 'diskFull', member, full: false });
+    default:
+      oracle.after(startUs, () => (oracle.damageAtStart[victim] = kind));
+      oracle.after(startUs, { type: 'crash', member, power: false });
+      return oracle.after(startUs + 100_000, { type: 'restart', member });
+  }
+}
+
+/** Hits the host that has logged the step, the leader or any host. Only the victim's disk may fail. */
+function strike(oracle, host, victim) {
+  const all = HOSTS.map((name) => oracle.numberOf(name));
+  const leader = all.find((id) => oracle.simulation.member(id).status()?.leads);
+  const member = oracle.pick([oracle.numberOf(host), oracle.numberOf(host), leader ?? all[0], oracle.pick(all)]);
+  const delayUs = oracle.drawDelayUs(600_000, 12);
+  const briefly = (fault, repair, extraUs = 0) => {
+    oracle.after(delayUs, fault);
+    oracle.after(delayUs + extraUs + oracle.drawDelayUs(2_500_000, 5), repair);
+  };
+  const crash = (id, power) => briefly({ type: 'crash', member: id, power }, { type: 'restart', member: id });
+  const links = all
+    .filter((id) => id !== member)
+    .flatMap((id) => [
+      [id, member],
+      [member, id],
+    ]);
+  const strikes = [
+    () => crash(member, false),
+    () => crash(member, true),
+    () => crash(member, true),
+    () => all.map((id) => crash(id, false)),
+    () => all.map((id) => crash(id, true)),
+    () => briefly({ type: 'partition', shape: 'isolate', links }, { type: 'heal' }, 1_000_000),
+    () => briefly({ type: 'pause', member }, { type: 'resume', member }, 1_000_000),
+    () => oracle.after(delayUs, { type: 'terminate', member, graceMs: 10_000 }),
+  ];
+  const diskStrikes = [
+    () => briefly({ type: 'diskFull', member, full: true }, { type: 'diskFull', member, full: false }),
+    () =>
+      oracle.after(delayUs, {
+        type: 'diskError',
+        member,
+        operation: oracle.pick(['append', 'sync', 'syncDirectory', 'read']),
+        code: 'EIO',
+      }),
+  ];
+  oracle.pick(member === oracle.numberOf(victim) ? [...strikes, ...diskStrikes] : strikes)();
+}
+
+/** Hits an embedded member while it takes, sends or installs a snapshot. */
+export function strikeSnapshot(oracle, member) {
+  const delayUs = oracle.drawDelayUs(20_000, 5);
+  const [fault, repair] = oracle.pick([
+    [
+      { type: 'crash', member, power: true },
+      { type: 'restart', member },
+    ],
+    [
+      { type: 'diskFull', member, full: true },
+      { type: 'diskFull', member, full: false },
+    ],
+    [{ type: 'terminate', member, graceMs: 10_000 }],
+  ]);
+  oracle.after(delayUs, fault);
+  if (repair !== undefined) oracle.after(delayUs + 1 + oracle.draw(800_000), repair);
+}

@@ -1,0 +1,86 @@
+/**
+ * The referee of one run. The simulated programs tell it what they see. It knows true time and survives their crashes.
+ * It lives outside the simulator, and the programs reach it through `current-oracle.ts`.
+ */
+import { randomAt, scaleRandom } from '@polder/core';
+import { applyFault, describeFault, Violation } from '@polder/core/simulator';
+
+const PROGRAMMING_ERROR = /AssertionError|TypeError|RangeError|ReferenceError|internal error/;
+const RANDOM_STREAM = 77;
+
+export class Oracle {
+  /** Why the final audit has not passed yet, or null once it has. */
+  auditProblem = 'the audit has not run';
+  /** Called with each line of each member's log. */
+  onLog = (_name, _entry) => {};
+  #problem = null;
+  #drawCount = 0;
+  /** Faults and functions that are due at a time of the fault phase. */
+  #plan = [];
+
+  constructor(simulation, { faultPhaseUs, bug }) {
+    this.simulation = simulation;
+    this.faultPhaseUs = faultPhaseUs;
+    /** The name of the injected bug, if any. */
+    this.bug = bug;
+  }
+
+  get nowUs() {
+    return this.simulation.nowUs;
+  }
+
+  get isHealed() {
+    return this.nowUs >= this.faultPhaseUs;
+  }
+
+  draw(bound) {
+    return scaleRandom(randomAt(this.simulation.seed, RANDOM_STREAM, 0, this.#drawCount++), bound);
+  }
+
+  pick(items) {
+    return items[this.draw(items.length)];
+  }
+
+  /** Returns a delay whose order of magnitude is random too. */
+  drawDelayUs(maxUs, halvings) {
+    return 1 + this.draw(maxUs >> this.draw(halvings));
+  }
+
+  fail(rule, sentence) {
+    this.#problem ??= { rule, sentence };
+  }
+
+  /** Prints a line if `POLDER_PRINT` is set. */
+  note(text) {
+    if (process.env.POLDER_PRINT) console.log(`${(this.nowUs / 1_000).toFixed(1)} ms, ${text}`);
+  }
+
+  log(name, line) {
+    const { time: _time, member: _member, msg, ...entry } = JSON.parse(line);
+    this.note(`${name}: ${msg} ${JSON.stringify(entry)}`);
+    if (PROGRAMMING_ERROR.test(line)) this.fail('No bug logged', `${name}: ${line}`);
+    this.onLog(name, { ...entry, msg });
+  }
+
+  /** Plans a fault or a function. Faults of this plan depend on the run, so a trace does not list them. */
+  after(delayUs, action) {
+    this.#plan.push({ atUs: this.nowUs + delayUs, action });
+  }
+
+  /** Called after every event. Throws the first violation. */
+  check() {
+    if (this.#problem !== null) throw new Violation(this.#problem.rule, this.#problem.sentence, this.nowUs);
+    if (this.isHealed || !this.#plan.some(({ atUs }) => atUs <= this.nowUs)) return;
+    const due = this.#plan.filter(({ atUs }) => atUs <= this.nowUs).toSorted((a, b) => a.atUs - b.atUs);
+    this.#plan = this.#plan.filter((step) => !due.includes(step));
+    for (const { action } of due) {
+      if (typeof action === 'function') action();
+      else this.#inject(action);
+    }
+  }
+
+  #inject(fault) {
+    this.note(describeFault(fault));
+    applyFault(this.simulation, fault);
+  }
+}

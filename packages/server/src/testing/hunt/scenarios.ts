@@ -1,0 +1,238 @@
+/** The server's own search: unmodified members in the simulator. README.md says what each scenario checks. */
+import {
+  aimAt,
+  blackout,
+  clock,
+  crash,
+  directWorkload,
+  disk,
+  freeze,
+  hasOccurred,
+  leaderChurn,
+  leaderReturns,
+  linearizable,
+  network,
+  partition,
+  pause,
+  program,
+  rollingRestart,
+  scenario,
+  seconds,
+  swarm,
+} from '@polder/testing';
+import { HOSTS, SERVICE_COUNT } from './hosts.ts';
+import { beginIncident, strikeSnapshot } from './incidents.ts';
+import { Oracle } from './oracle.ts';
+import { RECIPES, StoreOracle } from './store-oracle.ts';
+
+const RARE_RECIPES = ['transfer', 'compact', 'changeMembers'];
+const LIST_CHORES = ['snapshot', 'backup', 'transfer'];
+const PROCESS_FAULTS = [
+  crash(),
+  blackout(),
+  rollingRestart({ graceMs: 10_000 }),
+  pause(),
+  freeze(),
+  leaderChurn(),
+  leaderReturns(),
+];
+
+/** The oracle of the current run. Runs never overlap. */
+let oracle = null;
+let createOracle = null;
+
+function findOracle() {
+  const simulation = globalThis[Symbol.for('polder.simulation')];
+  if (simulation !== undefined && oracle?.simulation !== simulation) oracle = createOracle(simulation);
+  return oracle;
+}
+globalThis.findSearchOracle = findOracle;
+
+/** Returns a scenario whose runs each get an oracle from `create`. */
+function withOracle(replicas, create, options) {
+  const prepareRun = () => {
+    createOracle = create;
+    return replicas;
+  };
+  return scenario({ replicas: prepareRun, timeoutUs: seconds(20), timeScaleUs: seconds(0.7), ...options })
+    .always({ name: 'Oracle', holds: () => findOracle().check() ?? true })
+    .eventually('every member votes, serves and holds the same data', { withinUs: seconds(45) });
+}
+
+const locate = (file) => new URL(file, import.meta.url);
+
+async function callService(operation, { fetch, fail }) {
+  const response = await fetch('http://localhost/', { method: 'POST', body: JSON.stringify(operation) });
+  const { completion, value } = await response.json();
+  if (completion === 'fail') fail(value);
+  if (completion === 'info') throw new Error(value);
+  return value;
+}
+
+// ── the store and the registers ─────────────────────────────────────────────────────────────────────────────────────
+
+const memberHost = (name) => ({
+  file: locate('member-program.ts'),
+  args: [name],
+  group: 'cluster',
+  needsMajority: true,
+  quiet: true,
+});
+const cluster = await program(locate('service-program.ts'), {
+  members: SERVICE_COUNT,
+  hosts: {
+    ...Object.fromEntries(HOSTS.map((name) => [name, memberHost(name)])),
+    operator: { file: locate('operator-program.ts'), reliable: true, quiet: true },
+  },
+  operation: callService,
+  settled: () => findOracle().auditProblem,
+});
+
+function chooseStoreOperation({ draw, fresh, known }) {
+  const { recipes } = findOracle().config;
+  const recipe = recipes.length > 0 && draw(2) === 0 ? recipes[draw(recipes.length)] : null;
+  if (recipe !== null && (!RARE_RECIPES.includes(recipe) || draw(3) === 0))
+    return { f: recipe, key: '', value: fresh() };
+  const key = ['k0', 'k1', 's0', 's1'][draw(4)];
+  const last = known(key)?.value ?? null;
+  const kind = draw(5);
+  if (kind < 2) return { f: 'read', key, value: null };
+  if (kind === 2 && key.startsWith('k') && last !== null)
+    return { f: 'cas', key, value: [[last].flat().at(-1), fresh()] };
+  return { f: 'write', key, value: fresh() };
+}
+
+function storeScenario(name, { faultPhaseUs, thinkUs, bug, onFormed = () => {} }) {
+  const create = (simulation) => {
+    const created = new StoreOracle(simulation, { faultPhaseUs, bug });
+    const poll = () => (created.isFormed ? onFormed(created) : created.after(100_000, poll));
+    poll();
+    return created;
+  };
+  return withOracle(cluster, create, { name, clients: 4, thinkUs, faultPhaseUs })
+    .workload({ ...directWorkload(name, 'cas-register', chooseStoreOperation), unrecorded: new Set(RECIPES) })
+    .check(linearizable());
+}
+
+const atCluster = (source, weight = source.weight) => ({ ...aimAt('cluster', source), weight });
+
+export function createRandomFaults(bug) {
+  const atMembers = [...PROCESS_FAULTS, partition(), clock.drift(500), clock.jump(3_000), disk.slow(), disk.stall()];
+  const damage = [
+    atCluster(disk.lost(), 4),
+    atCluster(disk.full(), 2),
+    atCluster(disk.error(), 2),
+    atCluster(disk.rot()),
+  ];
+  return storeScenario('random-faults', { faultPhaseUs: seconds(12), thinkUs: seconds(0.8), bug })
+    .faults(
+      swarm(
+        ...atMembers.map((source) => atCluster(source)),
+        ...damage,
+        aimAt('members', crash({ targeted: false })),
+        partition(),
+        network.any(),
+      ),
+    )
+    .sometimes('a member replaces itself', hasOccurred('Admitted'))
+    .sometimes('a member is added', hasOccurred('a member is added'));
+}
+
+export function createAimedFaults(bug) {
+  return storeScenario('aimed-faults', {
+    faultPhaseUs: seconds(10),
+    thinkUs: seconds(1.2),
+    bug,
+    onFormed: beginIncident,
+  })
+    .faults(swarm(atCluster(disk.slow()), atCluster(clock.drift(500))))
+    .sometimes('a member sets its files aside', hasOccurred('SetAside'))
+    .sometimes('a member is removed', hasOccurred('a member is removed'));
+}
+
+/** One member has executed a put wrongly. The alarm then stops all writes, so this scenario has no workload. */
+export function createDivergedMember(bug) {
+  const faultPhaseUs = seconds(8);
+  const create = (simulation) => {
+    const created = new StoreOracle(simulation, { faultPhaseUs, bug });
+    created.config.hasStoreOnDisk = false;
+    created.divergedHost = created.pick(created.placedHosts);
+    // The first comparison is due three seconds after the start. In half of the seeds, the diverged member misses it.
+    const killDiverged = () =>
+      created.after(0, { type: 'crash', member: created.numberOf(created.divergedHost), power: false });
+    if (created.draw(2) === 0) created.after(seconds(2.9), () => created.isFormed && killDiverged());
+    return created;
+  };
+  // The first comparison must not precede the wrong put.
+  const afterPut = (source) => ({
+    ...source,
+    plan: (context, draw) => (findOracle().isFormed ? source.plan(context, draw) : []),
+  });
+  return withOracle(cluster, create, { name: 'diverged-member', faultPhaseUs, timeScaleUs: seconds(2) })
+    .faults(...[crash(), pause(), partition()].map((source) => afterPut(atCluster(source))))
+    .sometimes('the alarm is raised', hasOccurred('CorruptCluster'));
+}
+
+export const randomFaults = createRandomFaults();
+export const aimedFaults = createAimedFaults();
+export const divergedMember = createDivergedMember();
+
+// ── embedded state machines ─────────────────────────────────────────────────────────────────────────────────────────
+
+const EMBEDDED_FAULT_PHASE_US = seconds(9);
+const MAX_SNAPSHOT_STRIKES = 6;
+
+function createEmbeddedOracle(simulation) {
+  const created = new Oracle(simulation, { faultPhaseUs: EMBEDDED_FAULT_PHASE_US });
+  created.readStates = {};
+  created.config = {
+    kind: created.pick(['memory', 'disk', 'asyncDisk']),
+    consensus: created.draw(5) === 0 ? 'paxos' : 'raft',
+    leaseReads: created.draw(4) === 0,
+    snapshots: { everyEntries: 3 + created.draw(10), keepEntries: created.draw(3) },
+  };
+  created.note(JSON.stringify(created.config));
+  let strikeCount = 0;
+  created.onLog = (member, { msg }) => {
+    if (/snapshot/.test(msg) && created.draw(2) === 0 && strikeCount++ < MAX_SNAPSHOT_STRIKES)
+      strikeSnapshot(created, member);
+  };
+  return created;
+}
+
+function findDisagreement() {
+  const states = Object.values(findOracle().readStates).map((read) => read());
+  return states.every((state) => state && state === states[0]) ? null : `the states are ${states.join(' and ')}`;
+}
+
+function chooseListOperation({ draw, fresh }) {
+  if (draw(8) === 0) return { f: LIST_CHORES[draw(LIST_CHORES.length)], key: '', value: null };
+  return draw(4) === 0 ? { f: 'read', key: 'x', value: null } : { f: 'append', key: 'x', value: fresh() };
+}
+
+const services = await program(locate('embedded-program.ts'), {
+  members: 3,
+  operation: callService,
+  settled: findDisagreement,
+});
+
+export const embeddedState = withOracle(services, createEmbeddedOracle, {
+  name: 'embedded-state',
+  clients: 3,
+  thinkUs: seconds(0.4),
+  faultPhaseUs: EMBEDDED_FAULT_PHASE_US,
+})
+  .workload({ ...directWorkload('list', 'append-log', chooseListOperation), unrecorded: new Set(LIST_CHORES) })
+  .faults(
+    swarm(
+      ...PROCESS_FAULTS,
+      partition(),
+      network.any(),
+      clock.drift(500),
+      disk.slow(),
+      disk.stall(),
+      disk.full(),
+      disk.error(),
+    ),
+  )
+  .check(linearizable());
