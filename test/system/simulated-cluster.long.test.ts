@@ -47,7 +47,7 @@ async function createScenario(options = {}) {
     members: 4,
     hosts,
     env: () => ({ POLDER: endpoints.join() }),
-    operation: async ({ value }, { fetch }) => (await fetch(`http://localhost/${value}`)).json(),
+    operation: async ({ value }, { fetch }) => (await fetch(`http://localhost/${JSON.stringify(value)}`)).json(),
   });
   const workload = directWorkload('register', 'register', ({ draw, fresh }) =>
     draw(2) === 0 ? { f: 'read', key: 'x', value: null } : { f: 'write', key: 'x', value: fresh() },
