@@ -52,7 +52,7 @@ export class PeerLinks {
         port: self.peerPort,
         listenOn: resolveBindAddress('listenPeerUrls', options.listenPeerUrls, certificates.peers),
         about: withDefaultAddresses(self),
-        joins: () => clusterMembers.isWaitingToJoin,
+        joins: () => clusterMembers.isJoiner,
         peers: clusterMembers.peers(),
         directoryOf: (id) => clusterMembers.byId(id)?.directory ?? 0,
         logger,

@@ -102,3 +102,13 @@ it('a joining member shell-quotes its name in the "member add" command that it s
     .split('\n');
   expect(words).toEqual(['member', 'add', "new'; echo $(id)", '--endpoints', 'c:1', '--peer-url', 'http://h:2']);
 });
+
+it('a joining member can still be added after it has seen an entry that adds it, because that entry may be undone', () => {
+  const self = { id: 4, name: 'd', peerHost: 'h', peerPort: 1, clientHost: 'c', clientPort: 1 };
+  const schemes = { clients: 'http', peers: 'http' } as const;
+  const options = { cluster: 'c', joins: true, schemes, member: 4, listedMembers: [self], onPeers: () => {} };
+  const members = new ClusterMembers(options);
+  const entry = { id: 4, context: encodeMemberContext(self), directory: 9, votes: false, voted: false, leaves: false };
+  members.observe({ members: [entry], joint: false, nextMember: 5 });
+  expect([members.isWaitingToJoin, members.handshake.joins]).toEqual([false, true]);
+});

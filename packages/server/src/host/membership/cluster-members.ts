@@ -122,10 +122,18 @@ export class ClusterMembers {
     return this.#configuration === null ? this.#options.joins === true : this.#members.length === 0;
   }
 
+  /**
+   * Whether this member may be added. That stays true once it sees itself in a configuration, because a new leader may
+   * undo the entry. The leader tells by the member's id and cluster whether it is still free.
+   */
+  get isJoiner(): boolean {
+    return this.#isJoiner || this.isWaitingToJoin;
+  }
+
   /** The handshake data that a `LocalNetwork` shows to other members. `joins` is evaluated on each access. */
   get handshake(): Pick<Hello, 'member' | 'about' | 'joins'> {
     const { member, listedMembers } = this.#options;
-    const isWaiting = (): boolean => this.isWaitingToJoin;
+    const isJoiner = (): boolean => this.isJoiner;
     return {
       member,
       about: defined(
@@ -133,7 +141,7 @@ export class ClusterMembers {
         'the list includes this member',
       ),
       get joins() {
-        return isWaiting();
+        return isJoiner();
       },
     };
   }
