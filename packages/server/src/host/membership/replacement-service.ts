@@ -34,6 +34,8 @@ const CHECK_INTERVAL_MS = 250;
 const PROBE_INTERVAL_MS = 1_000;
 const PROBE_TIMEOUT_MS = 2_000;
 const CHANGE_TIMEOUT_MS = 10_000;
+/** Codes with which the registers report that their files are gone, or older than what peers have seen. */
+const REGISTERS_LOST = ['DirectoryLost', 'LostEntries'];
 
 const REJECTION_MESSAGES: Readonly<Record<ReplacementRejection, string>> = {
   NotLeader: 'this member is no longer the leader',
@@ -157,9 +159,11 @@ export class ReplacementService {
 
   async #checkRegisters(): Promise<void> {
     const failure = this.#getRegistersFailure();
-    if (!(failure instanceof PolderError) || !(isUnusableDirectory(failure) || failure.code === 'DirectoryLost'))
+    if (!(failure instanceof PolderError) || !(isUnusableDirectory(failure) || REGISTERS_LOST.includes(failure.code)))
       return this.#selfReplacement?.onIntact();
-    if (await this.#selfReplacement?.requestWhileRunning(failure)) this.#host.admission.resendHandshakes();
+    await this.#selfReplacement?.requestWhileRunning(failure);
+    // The request travels in a greeting, which is lost like any frame when a connection breaks.
+    if (this.#selfReplacement?.newDirectoryId) this.#host.admission.resendHandshakes();
   }
 
   #isProbeDue({ id, peerPort }: ClusterMember): boolean {

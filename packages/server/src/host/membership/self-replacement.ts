@@ -192,25 +192,24 @@ export class SelfReplacement {
   /**
    * Requests a replacement, but keeps voting until the leader has removed this member. Used when the log is intact but
    * other data is corrupt. Voting continues because several members may be damaged at the same time, and the quorum
-   * would be lost if they all stopped. Returns whether this call started the request.
+   * would be lost if they all stopped.
    */
-  async requestWhileRunning(damage: PolderError): Promise<boolean> {
+  async requestWhileRunning(damage: PolderError): Promise<void> {
     const before = this.#state;
     // A leader cannot admit itself.
     if (before.type === 'requesting' && this.#host.status().role === 'leader')
       this.#host.requests.transferLeadership().catch(() => undefined);
-    if (!this.#isEnabled || (before.type !== 'starting' && before.type !== 'running')) return false;
+    if (!this.#isEnabled || (before.type !== 'starting' && before.type !== 'running')) return;
     const recording: State = { type: 'recordingSuccessor' };
     this.#state = recording;
     // The write also serves as a check, because it fails if the whole directory is gone. Without that check, the leader
     // could admit a directory that will never exist, and then block replacements for an hour.
     const { successor = newDirectoryId() } = this.#disk.identity;
     const isDurable = await this.#disk.updateIdentityDurably({ successor });
-    if (this.#state !== recording) return false;
+    if (this.#state !== recording) return;
     this.#state = isDurable ? { type: 'requesting', newDirectoryId: successor } : before;
     const fields = { code: 'AwaitsAdmission', reason: damage.code };
     if (isDurable) this.#host.options.logger.warn(fields, 'replacement: asking the leader to replace this member');
-    return isDurable;
   }
 
   /** Called regularly while nothing is known to be damaged. Ends an operator's request if this member works. */
