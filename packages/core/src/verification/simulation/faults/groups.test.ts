@@ -32,3 +32,8 @@ test('damage spares the majority of a group that needs it, whatever the budget',
     isWithinBudget({ damagedMembers: 5, driftPpm: 0 }, damage, { type: 'wipe', member }, groups);
   expect(context.ids.filter(mayWipe)).toEqual([1, 2, 3]);
 });
+
+test('several faults in one call are an error, because all but the first would be dropped', () => {
+  for (const sources of [[partition(), partition()], [{ swarm: [partition()] }]])
+    expect(() => Reflect.apply(aimAt, null, ['cluster', ...sources])).toThrow('takes one fault');
+});

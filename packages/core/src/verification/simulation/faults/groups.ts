@@ -6,8 +6,12 @@ import { createFaultSource, type FaultAction, type FaultContext, type FaultSourc
  * Restricts a fault source to a group of members, as in `aimAt('polder', crash())`. A partition then cuts links between
  * the members of the group. Network conditions affect all links, so they cannot be aimed.
  */
-export function aimAt(group: string, source: FaultSource): FaultSource {
+export function aimAt(group: string, source: FaultSource, ...surplus: never[]): FaultSource {
   const usage = "aimAt('polder', crash())";
+  if (surplus.length > 0 || Object.hasOwn(Object(source), 'swarm')) {
+    const example = "swarm(aimAt('polder', crash()), aimAt('polder', pause()))";
+    throw new PolderError('InvalidArgument', `\`aimAt\` takes one fault. Aim each by itself, as in ${example}.`);
+  }
   checkArgument(STRING, group, 'group', usage);
   checkArgument(looseFields({ plan: FUNCTION }, 'plan'), source, 'source', usage);
   return createFaultSource(`${source.name} at ${group}`, source.weight, (context, randomInt) => {
