@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { formatStory } from '@polder/core/simulator';
 import { simulatedCluster } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { root } from '@polder/test-support/tree';
@@ -14,6 +15,7 @@ import {
   disk,
   leaderChurn,
   linearizable,
+  narrateRun,
   play,
   program,
   restartAll,
@@ -113,4 +115,23 @@ test('invalid options are rejected before a run', () => {
     expect(() => simulatedCluster(options)).toThrow(
       expect.objectContaining({ code: expect.stringMatching(/^Invalid/) }),
     );
+});
+
+test('a story tells what became of each call to the cluster', async () => {
+  const { hosts, endpoints } = simulatedCluster({ members: 1 });
+  const file = writeProgram(`
+    import { connect, key, put } from '${root}/packages/client/dist/index.js';
+    const store = await connect(${JSON.stringify(endpoints)}, { timeout: '1m' });
+    for (const _ of [1, 2]) await store.txn([key('a').isAbsent()], [put('a', '50'), put('b', '50')]);
+    await store.get('a', { revision: 999 });`);
+  const replicas = await program(file, { members: 1, hosts, operation: () => null });
+  const { story } = await narrateRun(scenario({ replicas, clients: 1, ...TIMING }), 1);
+  expect(formatStory(story, { members: 2, widthColumns: 2_000 })).toMatch(
+    /Txn `a a 50 b 50`.*\(succeeded\).*\(a condition was false\).*gRPC error 11: .*future revision/s,
+  );
+});
+
+test('a host without a file is named', async () => {
+  const hosts = { cluster: simulatedCluster().hosts };
+  await expect(program(writeProgram(''), { members: 1, hosts, operation: () => null })).rejects.toThrow('"cluster"');
 });

@@ -1,4 +1,5 @@
 import { nextTick } from 'node:process';
+import { argumentChecks } from '@polder/core/base';
 import type { ClientOperation, ClientResponse, Control, Json, MemberGroup } from '@polder/core/simulator';
 import { createGlobalsRunner, withRealGlobals } from '../runtime/globals.ts';
 import type { Host, Program, ProgramsOptions, States } from '../runtime/host.ts';
@@ -206,6 +207,8 @@ async function loadHostSpec(
       env: () => ({}),
     };
   }
+  if (host.file === undefined)
+    throw argumentChecks.invalidArgument(`The host "${name}" has no file`, "hosts: { ...cluster.hosts, db: 'db.js' }");
   return { application: await loadApplication(host.file, host), reliable, args: () => host.args, env: () => host.env };
 }
 

@@ -230,7 +230,7 @@ function formatUnusedFaults(report: CampaignReport): string[] {
   if (unusedFaults.length === 0 || report.seeds === 0 || report.violations.length > 0) return [];
   return [
     `These faults were never injected, so they are untested: ${unusedFaults.map(getFaultLabel).join(', ')}.`,
-    '  Run more seeds, or check the scenario: some faults need two members, or one that reports itself as leader.',
+    '  Run more seeds, or check the scenario: some faults need two members, one that reports itself as leader, or a store on disk.',
   ];
 }
 

@@ -1,5 +1,6 @@
 /** Tells the tracer of gRPC calls to a quiet host, whose bytes a story omits. */
-import type { ClientHttp2Stream } from 'node:http2';
+import type { ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
+import { unescape as decodePercent } from 'node:querystring';
 import { ByteReader } from '@polder/core';
 import type { ReportAction } from '../../runtime/host.ts';
 
@@ -7,26 +8,40 @@ import type { ReportAction } from '../../runtime/host.ts';
 const PREFIX_BYTES = 5;
 const WIRE_VARINT = 0;
 const WIRE_LENGTH_DELIMITED = 2;
+/** A client checks its connection with these calls and with a `Range` without a key. They would fill the story. */
+const PROBES = ['MemberList', 'Status'];
+/** The key of etcd's `TxnResponse.succeeded`. It follows the header, and is omitted if false. */
+const SUCCEEDED_KEY = 0x10;
 
 export function reportGrpcCall(stream: ClientHttp2Stream, peer: string, path: string, report: ReportAction): void {
   const line = path.slice(path.lastIndexOf('/') + 1);
-  // A client checks its connection with these two calls, which would fill the story.
-  let isProbe = line === 'MemberList';
-  const observe = (method: 'write' | 'end' | 'push', onMessage: (data: string) => void): void => {
+  let isProbe = PROBES.includes(line);
+  const reportResponse = (data: string): void => {
+    if (!isProbe) report({ type: 'response', action: 'receive', peer, line, status: 200, data });
+  };
+  const observe = (method: 'write' | 'end' | 'push', onMessage: (message: Uint8Array, text: string) => void): void => {
     const original = stream[method];
     stream[method] = ((...args: readonly unknown[]): unknown => {
-      const [chunk] = args;
-      if (chunk instanceof Uint8Array) {
-        const data = [...new Set(listTexts(chunk.subarray(PREFIX_BYTES)))].join(' ');
-        isProbe ||= line === 'Range' && method !== 'push' && data === '';
-        if (!isProbe) onMessage(data);
-      }
+      const message = args[0] instanceof Uint8Array ? args[0].subarray(PREFIX_BYTES) : null;
+      if (message !== null) onMessage(message, listTexts(message)?.join(' ') ?? '');
       return Reflect.apply(original, stream, args);
     }) as never;
   };
   for (const method of ['write', 'end'] as const)
-    observe(method, (data) => report({ type: 'request', action: 'send', peer, line, data }));
-  observe('push', (data) => report({ type: 'response', action: 'receive', peer, line, status: 200, data }));
+    observe(method, (_, data) => {
+      isProbe ||= line === 'Range' && data === '';
+      if (!isProbe) report({ type: 'request', action: 'send', peer, line, data });
+    });
+  observe('push', (message, text) => reportResponse(line === 'Txn' ? `${describeTxn(message)} ${text}`.trim() : text));
+  for (const event of ['response', 'trailers'])
+    stream.on(event, ({ 'grpc-status': status = '0', 'grpc-message': message = '' }: IncomingHttpHeaders) => {
+      if (status !== '0') reportResponse(`gRPC error ${status}: ${decodePercent(String(message))}`);
+    });
+}
+
+function describeTxn(response: Uint8Array): string {
+  // The header is shorter than 128 bytes, so its key and its length take one byte each.
+  return response[2 + (response[1] ?? 0)] === SUCCEEDED_KEY ? '(succeeded)' : '(a condition was false)';
 }
 
 /** Returns the printable strings of a protobuf message, such as keys and values, or null if it is no message. */
