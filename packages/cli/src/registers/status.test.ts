@@ -4,6 +4,7 @@ import { formatRegistersTable, withLag } from './status.ts';
 
 function createStatus(vector: Record<string, number>): RegistersStatus {
   const counts = {
+    isLogSuspect: false,
     records: 2,
     hintBacklog: 1,
     uncovered: 0,

@@ -12,7 +12,7 @@ import { type FieldSerializer, list, oneOf, SerializableState } from '../consens
 import type { Codec, RecoveredState, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { DiskResult, World } from '../world/world.ts';
 import type { LogRules } from './format.ts';
-import { Journal } from './journal.ts';
+import { Journal, type RecoveryOptions } from './journal.ts';
 
 const PHASES = ['opening', 'running', 'failed'] as const;
 export type HostPhase = (typeof PHASES)[number];
@@ -56,12 +56,16 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Serial
   protected readonly outbox = { put: (effect: Effect): void => void this.effects.push(effect) };
   readonly #onStopped: (error: Error) => void;
 
-  constructor({ world, onStopped, onWarning, segmentBytes, logRules }: JournalHostOptions) {
+  constructor(
+    { world, onStopped, onWarning, segmentBytes, logRules }: JournalHostOptions,
+    recovery: RecoveryOptions = {},
+  ) {
     super();
     this.world = world;
     this.#onStopped = onStopped;
     this.journal = new Journal({
       world,
+      ...recovery,
       ...(segmentBytes === undefined ? {} : { segmentBytes }),
       ...(logRules === undefined ? {} : { rules: logRules }),
       onTruncate: onWarning,

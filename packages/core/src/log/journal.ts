@@ -24,7 +24,9 @@ export const REPLACE_JOURNAL_ADVICE =
   'Stop the member, keep a copy of the log\'s directory ("registers" in the data directory), and check the disk. Then delete ' +
   'that directory and start the member. It fetches the data from the other members.';
 
-export interface JournalOptions extends Pick<LogOptions, 'onTruncate'> {
+export type RecoveryOptions = Pick<LogOptions, 'marksSuspect'>;
+
+export interface JournalOptions extends RecoveryOptions, Pick<LogOptions, 'onTruncate'> {
   readonly world: World;
   readonly segmentBytes?: number;
   /** The predicates that log recovery relies on. Only tests replace them, to inject bugs. */
@@ -99,13 +101,14 @@ export class Journal extends SerializableState {
 
   constructor(options: JournalOptions) {
     super();
-    const { segmentBytes, rules } = options;
+    const { segmentBytes, rules, marksSuspect = false } = options;
     this.#options = options;
     this.#frames = new FramesAwaitingSync(options.world.network);
     this.#log = new Log({
       submit: (operation) => this.#submit(operation),
       reusesMemory: options.world.disk.releasesBytes === true,
       onTruncate: options.onTruncate,
+      marksSuspect,
       advice: REPLACE_JOURNAL_ADVICE,
       ...(segmentBytes === undefined ? {} : { segmentBytes }),
       ...(rules === undefined ? {} : { rules }),
@@ -114,6 +117,14 @@ export class Journal extends SerializableState {
 
   open(): void {
     this.#log.open();
+  }
+
+  get isSuspect(): boolean {
+    return this.#log.isSuspect;
+  }
+
+  clearSuspectMarker(): void {
+    this.#log.clearSuspectMarker();
   }
 
   /** The highest write sequence number whose records are durable. */

@@ -210,6 +210,8 @@ export class Audit extends SerializableState {
    */
   onDeleted(from: number, { key, tag }: Extract<RegisterMessage, { type: 'deleted' }>): void {
     const { store, peers } = this.#context;
+    // The member is about to find such values by itself.
+    if (store.isSuspect) return;
     const localVersions = [store.durableVersion(key), ...store.siblings(key, false)];
     if (!localVersions.some((version) => version !== null && compareTags(version.tag, tag) === 0)) return;
     const versionId = JSON.stringify([key, tag]);

@@ -19,9 +19,15 @@ export interface ClockReadings {
 export type RegisterEvent =
   /**
    * Starts the replica. `boot` is the incarnation number: how many times the member has started on this data directory,
-   * including this start. `records` is the part of the log that was not passed to `replay`.
+   * including this start. `records` is the part of the log that was not passed to `replay`. With `isLogSuspect`, a
+   * damaged tail was truncated. The host must repeat that at each start, until the replica's `isLogSuspect` is false.
    */
-  | { readonly type: 'start'; readonly boot: number; readonly records: readonly RegisterRecord[] }
+  | {
+      readonly type: 'start';
+      readonly boot: number;
+      readonly records: readonly RegisterRecord[];
+      readonly isLogSuspect?: boolean;
+    }
   /** A message has arrived from a peer. */
   | {
       readonly type: 'receive';

@@ -93,7 +93,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
   #checkpoint = { at: 0, count: 0 };
 
   constructor(options: RegistersHostOptions) {
-    super({ segmentBytes: SEGMENT_BYTES, ...options });
+    super({ segmentBytes: SEGMENT_BYTES, ...options }, { marksSuspect: true });
     this.#options = options;
     this.#scheduler = new CheckpointScheduler(options.checkpoint ?? {});
     this.#replica = new Registers(options, this.outbox);
@@ -121,6 +121,11 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
   /** Whether the replica uses rules version 5. */
   get isUpgraded(): boolean {
     return this.#replica.isUpgraded;
+  }
+
+  /** Whether the log is marked as suspect (SPEC.md, REG29). Much cheaper than `status`. */
+  get isLogSuspect(): boolean {
+    return this.#replica.isLogSuspect;
   }
 
   /** Starts a pull from every peer in the next turn. `peerProgress` says when it has finished. */
@@ -203,7 +208,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
     if (!replay.advance(this.#replica, this.#options.limits?.turnKeys ?? DEFAULT_TURN_KEYS)) return;
     this.#replay = null;
     this.#scheduler.onLogged(replay.logBytes);
-    this.step({ type: 'start', boot: replay.boot, records: [] });
+    this.step({ type: 'start', boot: replay.boot, records: [], isLogSuspect: this.journal.isSuspect });
   }
 
   protected override onRequest(input: HostInput): void {
@@ -230,6 +235,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
     if (this.#replay !== null) this.#advanceReplay(this.#replay);
     if (this.#replay !== null) return this.world.clock.wakeAt(this.world.clock.monotonicUs());
     this.drain();
+    if (this.journal.isSuspect && !this.#replica.isLogSuspect) this.journal.clearSuspectMarker();
     if (!this.journal.busy) {
       this.#advanceCheckpoint();
       this.journal.write();

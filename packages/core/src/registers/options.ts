@@ -113,6 +113,8 @@ export interface RegistersOptions {
   readonly cluster?: string;
   /** While this returns true, peers' messages that carry values are dropped. Anti-entropy fetches them later. */
   readonly isOutOfMemory?: () => boolean;
+  /** The operator's override: a suspect log counts as complete. That may lose acknowledged writes. Default: false. */
+  readonly trustLog?: boolean;
   /** Called once for each problem that the operator must solve. */
   readonly onWarning?: (message: string) => void;
   /** Lets tests inject bugs by replacing one protocol rule at a time. */

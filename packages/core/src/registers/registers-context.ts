@@ -53,6 +53,8 @@ export type Continuation =
   | { readonly type: 'pulled'; readonly from: number; readonly isLast: boolean; readonly endsSync: boolean }
   /** Tells the sweep that its last record is durable. */
   | { readonly type: 'swept' }
+  /** Ends the distrust in a suspect log. */
+  | { readonly type: 'trusted' }
   /** Notifies the other parts of the replica of a membership change. */
   | { readonly type: 'moved' }
   /** Resumes a request whose version is now durable locally. */
@@ -154,6 +156,8 @@ export class RegistersContext extends SerializableState {
   #lastWriteSequence: WriteSequenceNumber = 0;
   #pendingRecords: PendingRecord[] = [];
   #lastDotSequence = 0;
+  /** Whether the log may lack this member's last dots, and none has been used since the start. */
+  #expectsLostDots = false;
   /** For each key, the latest timestamp among this member's versions that are still being logged. */
   #issuedTimes = new Map<string, HybridTime>();
 
@@ -391,6 +395,8 @@ export class RegistersContext extends SerializableState {
   /** Creates a version with this member's next dot (write ID). The version must be logged before it is used. */
   createVersion(key: string, tag: Tag, value: Uint8Array | null, dependencies = VectorClock.empty): Version {
     this.#issuedTimes.set(key, laterTime(this.#issuedTimes.get(key) ?? tag.time, tag.time));
+    if (this.#expectsLostDots) this.#skipDots(this.store.lastSequence(this.member, this.directory));
+    this.#expectsLostDots = false;
     const dot = { origin: this.origin, sequence: ++this.#lastDotSequence };
     return { key, tag, dot, dependencies, value, siblings: null };
   }
@@ -416,12 +422,22 @@ export class RegistersContext extends SerializableState {
    * sent (REG7 in SPEC.md). If the log has lost its tail, new writes would reuse dots that peers already know.
    */
   checkOwnWrites(peerVector: VectorClock): void {
+    if (this.#expectsLostDots) this.#skipDots(peerVector.get(this.origin));
     if (peerVector.get(this.origin) <= this.#lastDotSequence) return;
     throw new PolderError(
       'LostEntries',
       `The registers' log has lost writes that other members have seen (it has ${this.#lastDotSequence} of ` +
         `${peerVector.get(this.origin)}): the disk did not keep synced data. ${REPLACE_JOURNAL_ADVICE}`,
     );
+  }
+
+  /** Lets this member continue after the dots that its peers report, as long as it has used no new one. */
+  expectLostDots(): void {
+    this.#expectsLostDots = true;
+  }
+
+  #skipDots(sequence: number): void {
+    this.#lastDotSequence = Math.max(this.#lastDotSequence, sequence);
   }
 
   get lastDotSequence(): number {
@@ -497,6 +513,7 @@ export class RegistersContext extends SerializableState {
     this.#lastWriteSequence = field(varint, this.#lastWriteSequence);
     this.#pendingRecords = field(list(PENDING_RECORD_CODEC), this.#pendingRecords);
     this.#lastDotSequence = field(varint, this.#lastDotSequence);
+    this.#expectsLostDots = field(bool, this.#expectsLostDots);
     this.#issuedTimes = new Map(field(json<[string, HybridTime][]>(), [...this.#issuedTimes]));
   }
 

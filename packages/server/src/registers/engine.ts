@@ -52,7 +52,7 @@ export class RegistersEngine {
   #onOpened: ((error: Error | null) => void) | null = null;
 
   private constructor(memberHost: MemberHost, disk: FileDisk | MemoryDisk, options: EngineOptions) {
-    const { self, cluster, logger } = memberHost.options;
+    const { self, cluster, logger, trustLog = false } = memberHost.options;
     const { initialMembers, buckets = [], initial = {}, network, onResponse, onFailure } = options;
     const fail = (error: unknown): void => {
       if (this.#onOpened === null) onFailure(asError(error));
@@ -72,6 +72,7 @@ export class RegistersEngine {
       timing: TIMING,
       waitsUntilJoined: true,
       cluster,
+      trustLog,
       rulesVersion: options.rulesVersion,
       isOutOfMemory: options.isOutOfMemory,
       onWarning: (message) => logger.warn({ store: 'registers' }, message),
@@ -155,7 +156,10 @@ export class RegistersEngine {
     this.#tick();
   }
 
-  get view(): Pick<RegistersHost, 'usage' | 'isUpgraded' | 'peerProgress' | 'openBackup' | 'findBucketMismatchUnder'> {
+  get view(): Pick<
+    RegistersHost,
+    'usage' | 'isUpgraded' | 'isLogSuspect' | 'peerProgress' | 'openBackup' | 'findBucketMismatchUnder'
+  > {
     return this.#registersHost;
   }
 

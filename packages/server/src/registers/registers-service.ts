@@ -168,10 +168,16 @@ export class RegistersService {
     }
   }
 
-  /** Whether this newly added member has yet to open its registers, or to fetch the data that the request needs. */
+  /** Whether this member has yet to open its registers, or to fetch the data that the request needs. */
   #mustHold(request: RegisterRequest): boolean {
     if (this.#isStopped || this.#failure !== null) return false;
-    return this.#engine === null || (!isWrite(request) && this.#isFetchingData);
+    return this.#engine === null || (isWrite(request) ? this.#isLookingForLostWrites : this.#isFetchingData);
+  }
+
+  /** Whether a peer is about to report writes that a damaged log has lost. A new write would reuse their numbers. */
+  get #isLookingForLostWrites(): boolean {
+    const status = this.#engine?.view.isLogSuspect === true ? this.status() : null;
+    return status?.stalenessMs === null && status.away.length === 0;
   }
 
   /** Holds a request until it can be served or its timeout expires. Returns the request with its remaining timeout. */

@@ -6,6 +6,8 @@ export interface RegistersStatus {
   readonly state: 'opening' | 'joining' | 'ready' | 'failed' | 'stopped';
   /** Why the registers have failed, or null. */
   readonly failure: string | null;
+  /** Whether a damaged tail of the log was truncated, so that this member must fetch from all others before it votes. */
+  readonly isLogSuspect: boolean;
   readonly records: number;
   /** Number of keys with a tombstone. */
   readonly tombstones: number;
@@ -35,6 +37,7 @@ export interface RegistersStatus {
 }
 
 const EMPTY_STATISTICS = {
+  isLogSuspect: false,
   records: 0,
   tombstones: 0,
   vector: {},
@@ -79,6 +82,7 @@ function toStatistics(
 ): Omit<RegistersStatus, 'state' | 'failure' | 'peers' | 'logBytes' | 'liveBytes'> {
   const { records, vector, hintBacklog, uncovered, underway, superseded, collected, stalenessMs } = status;
   return {
+    isLogSuspect: status.isLogSuspect,
     records,
     tombstones: status.tombstones,
     vector: Object.fromEntries(vector.entries()),

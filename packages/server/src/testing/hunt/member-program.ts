@@ -13,7 +13,7 @@ import { CLIENT_PORT, PEER_PORT } from './hosts.ts';
 
 /** How long a removed member may take to notice, before the operator stops it. */
 const REMOVAL_GRACE_US = 8_000_000;
-/** The number of seconds without a leader after which the operator uses `trustLog`. */
+/** The number of seconds for which a suspect log may block the cluster, before the operator uses `trustLog`. */
 const TRUST_AFTER_CHECKS = 5;
 const EXPECTED_STOPS = /^(DiskError|DiskFull|CorruptSnapshot)$/;
 
@@ -29,7 +29,7 @@ const environment = {
 let member = null;
 let isLogSuspect = false;
 let trustLog = false;
-let leaderlessChecks = 0;
+let blockedChecks = 0;
 
 const toAddresses = (host, id) => {
   return { id, name: host, peerHost: host, clientHost: host, peerPort: PEER_PORT, clientPort: CLIENT_PORT };
@@ -75,11 +75,11 @@ function supervise(placement, dataDirectory) {
   const isRemoved = oracle.nowUs > placement.removedAtUs + REMOVAL_GRACE_US;
   const needsRestart = oracle.isHealed && /EIO|ENOSPC/.test(getRegistersStatus()?.failure);
   // A log that was only torn is safe to trust.
-  const isBlocked =
-    isLogSuspect && oracle.lostHosts.size > 0 && !oracle.lostHosts.has(name) && member.leader() === null;
-  leaderlessChecks = oracle.isHealed && isBlocked ? leaderlessChecks + 1 : 0;
-  trustLog ||= leaderlessChecks === TRUST_AFTER_CHECKS;
-  if (isRemoved || needsRestart || leaderlessChecks === TRUST_AFTER_CHECKS) void member.close();
+  const isSuspect = (isLogSuspect && member.leader() === null) || getRegistersStatus()?.isLogSuspect;
+  const isBlocked = isSuspect && oracle.lostHosts.size > 0 && !oracle.lostHosts.has(name);
+  blockedChecks = oracle.isHealed && isBlocked ? blockedChecks + 1 : 0;
+  trustLog ||= blockedChecks === TRUST_AFTER_CHECKS;
+  if (isRemoved || needsRestart || blockedChecks === TRUST_AFTER_CHECKS) void member.close();
 }
 
 /** Resolves with the error that stopped the member, or with null. */

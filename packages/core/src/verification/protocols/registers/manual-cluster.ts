@@ -51,6 +51,7 @@ class Member {
   durableWriteSeq = 0;
   wallMs: number;
   isAlive = false;
+  isLogSuspect = false;
 
   constructor(directoryId: number, wallMs: number) {
     this.directory = directoryId;
@@ -145,7 +146,7 @@ export class RegistersCluster {
     member.heldSends = [];
     member.isAlive = true;
     member.replica = this.#newReplica(id, member);
-    this.step(id, { type: 'start', boot: member.boot, records: [...member.log] });
+    this.step(id, { type: 'start', boot: member.boot, records: [...member.log], isLogSuspect: member.isLogSuspect });
   }
 
   #newReplica(id: number, member: Member): Registers {
@@ -162,6 +163,14 @@ export class RegistersCluster {
     this.member(id).isAlive = false;
   }
 
+  /** Stops the member, and lets recovery truncate a damaged tail of its log, which keeps `length` records. */
+  damageTail(id: number, length: number): void {
+    this.crash(id);
+    const member = this.member(id);
+    member.log = member.log.slice(0, length);
+    member.isLogSuspect = true;
+  }
+
   /** Stops the member and gives it a new, empty data directory. */
   wipe(id: number): void {
     this.tracer?.onFault(id, { type: 'wipe', member: id });
@@ -170,6 +179,7 @@ export class RegistersCluster {
     member.directory += 1;
     member.log = [];
     member.boot = 0;
+    member.isLogSuspect = false;
   }
 
   /** Sends a request to member `id`, and returns the request's ID. */
@@ -305,6 +315,7 @@ export class RegistersCluster {
     const now = { monotonicUs: this.nowUs, wallMs: Math.floor(member.wallMs) };
     if (this.tracer === null) member.replica.step(now, event);
     else this.tracer.onStep(id, event, sentUs, () => member.replica.step(now, event));
+    member.isLogSuspect = member.replica.isLogSuspect;
   }
 
   #onEffect(id: number, member: Member, effect: RegisterEffect): void {
