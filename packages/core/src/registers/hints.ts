@@ -2,12 +2,14 @@ import { VectorClock } from '../clocks/index.ts';
 import { type FieldSerializer, map, mapBy, record, SerializableState, varint, varintOr } from '../consensus/codecs.ts';
 import { formatDot } from './record.ts';
 import type { RegistersContext } from './registers-context.ts';
-import { coversVersion, type Dot, VERSION, type Version } from './version.ts';
+import { coversVersion, type Dot, sizeOfVersion, VERSION, type Version } from './version.ts';
 
 /** Maximum number of versions retransmitted to one peer at a time. */
 const MAX_RETRANSMIT_BATCH = 16;
 /** The fraction of the limit that remains when the hints for a peer overflow. */
 const KEPT_SHARE = 0.99;
+/** Hints keep values that have been overwritten, outside of the quota. Peers share the versions of their hints. */
+const MAX_BYTES_PER_PEER = 8 * 1_024 * 1_024;
 
 interface Hint {
   readonly version: Version;
@@ -22,6 +24,7 @@ export class Hints extends SerializableState {
   readonly #context: RegistersContext;
   /** Hints by peer and by dot (a write's origin and sequence number), oldest first. */
   #hints = new Map<number, Map<string, Hint>>();
+  #bytesByPeer = new Map<number, number>();
   #nextRetransmitUs = Number.POSITIVE_INFINITY;
 
   constructor(context: RegistersContext) {
@@ -49,14 +52,29 @@ export class Hints extends SerializableState {
     const hints = this.#hints.get(peer) ?? new Map<string, Hint>();
     this.#hints.set(peer, hints);
     if (this.backlog === 0) this.#nextRetransmitUs = now.monotonicUs + timing.retryUs;
+    if (!hints.has(formatDot(version))) this.#account(peer, sizeOfVersion(version));
     hints.set(formatDot(version), { version, sentUs: now.monotonicUs, retransmissions: 0 });
-    if (hints.size <= limits.hints) return;
+    const isWithin = (share: number): boolean =>
+      hints.size <= Math.ceil(limits.hints * share) && this.#account(peer, 0) <= MAX_BYTES_PER_PEER * share;
+    if (isWithin(1)) return;
     // Several at a time, because a Map takes long to find its first entry after many deletions.
-    for (const oldest of hints.keys()) {
-      if (hints.size <= Math.ceil(limits.hints * KEPT_SHARE)) break;
-      hints.delete(oldest);
+    for (const oldest of hints.values()) {
+      if (isWithin(KEPT_SHARE)) break;
+      this.#remove(peer, oldest);
       counters.hintsDropped++;
     }
+  }
+
+  #remove(peer: number, { version }: Hint): void {
+    this.#hints.get(peer)?.delete(formatDot(version));
+    this.#account(peer, -sizeOfVersion(version));
+  }
+
+  /** Adds to the size of a peer's hints, and returns the sum. */
+  #account(peer: number, sizeBytes: number): number {
+    const sum = (this.#bytesByPeer.get(peer) ?? 0) + sizeBytes;
+    this.#bytesByPeer.set(peer, sum);
+    return sum;
   }
 
   /** Drops the hints for removed members. */
@@ -86,29 +104,28 @@ export class Hints extends SerializableState {
   }
 
   onPushAck(peer: number, dot: Dot): void {
-    const hints = this.#hints.get(peer);
-    const hint = hints?.get(formatDot({ dot }));
-    if (hint !== undefined) this.#onDelivered(hints, hint);
+    const hint = this.#hints.get(peer)?.get(formatDot({ dot }));
+    if (hint !== undefined) this.#onDelivered(peer, hint);
   }
 
   /** Drops the hints that the peer's version vector covers, in case their acknowledgements were lost. */
   onPeerVector(peer: number, seen: VectorClock): void {
-    const hints = this.#hints.get(peer);
-    for (const hint of hints?.values() ?? []) {
+    for (const hint of this.#hints.get(peer)?.values() ?? []) {
       // Later hints are nearly always uncovered too, and a peer that catches up reports with every page.
       if (!coversVersion(seen, hint.version)) return;
-      this.#onDelivered(hints, hint);
+      this.#onDelivered(peer, hint);
     }
   }
 
-  #onDelivered(hints: Map<string, Hint> | undefined, { version, retransmissions }: Hint): void {
-    hints?.delete(formatDot(version));
-    if (retransmissions > 0) this.#context.counters.hintsDelivered++;
+  #onDelivered(peer: number, hint: Hint): void {
+    this.#remove(peer, hint);
+    if (hint.retransmissions > 0) this.#context.counters.hintsDelivered++;
   }
 
   serializeFields(field: FieldSerializer): void {
     const hints = mapBy(({ version }: Hint) => formatDot(version), HINT);
     this.#hints = field(map(varint, hints), this.#hints);
+    this.#bytesByPeer = field(map(varint, varint), this.#bytesByPeer);
     this.#nextRetransmitUs = field(varintOr(Number.POSITIVE_INFINITY), this.#nextRetransmitUs);
   }
 }

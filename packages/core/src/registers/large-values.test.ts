@@ -42,3 +42,14 @@ describe('large values', () => {
     expect(measureLargestMessage('weak', ['sums', 'repair'])).toBeLessThan(MAX_MESSAGE_BYTES);
   });
 });
+
+it('hints for an absent member are bounded in bytes, and it fetches the rest', () => {
+  const cluster = new RegistersCluster(2);
+  cluster.crash(2);
+  for (let i = 0; i < 30; i++)
+    cluster.runAndGetOutcome(cluster.write(1, `k${i}`, 'x'.repeat(1_000_000), 'eventual'), 1);
+  expect(cluster.replica(1).status().hintBacklog).toBe(8);
+  cluster.start(2);
+  cluster.run(2_000_000);
+  expect([cluster.replica(2).status().records, cluster.replica(1).status().hintBacklog]).toEqual([30, 0]);
+});

@@ -41,8 +41,8 @@ export interface RegisterLimits {
   /** Maximum number of requests in progress at one member. */
   readonly requests: number;
   /**
-   * Maximum number of hints (unacknowledged writes) kept for one peer. Anti-entropy delivers the writes beyond this
-   * limit.
+   * Maximum number of hints (unacknowledged writes) kept for one peer. They also fill at most 8 MiB. Anti-entropy
+   * delivers the writes beyond these limits.
    */
   readonly hints: number;
   /** Maximum number of versions in one anti-entropy message. */
