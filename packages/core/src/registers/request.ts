@@ -276,7 +276,7 @@ export function checkRequest(
   request: RegisterRequest,
   buckets: BucketPolicies & {
     readonly voters: readonly number[];
-    readonly store: { hasBucketMismatch(key: string): boolean };
+    readonly store: { hasPlainValue(key: string): boolean };
   },
 ): FailureCode | null {
   const keyOrPrefix = request.type === 'range' ? request.prefix : request.key;
@@ -294,8 +294,9 @@ export function checkRequest(
     case 'read':
       return buckets.policyFor(keyOrPrefix) === 'siblings' ? 'SiblingsOnly' : null;
     case 'write': {
-      const isCleanup = request.value === null && buckets.store.hasBucketMismatch(keyOrPrefix);
-      return checkWrite(request, isCleanup ? 'any' : buckets.policyFor(keyOrPrefix));
+      const policy = buckets.policyFor(keyOrPrefix);
+      const isCleanup = request.value === null && policy === 'siblings' && buckets.store.hasPlainValue(keyOrPrefix);
+      return checkWrite(request, isCleanup ? 'any' : policy);
     }
     default:
       return request satisfies never;

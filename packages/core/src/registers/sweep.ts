@@ -133,7 +133,7 @@ export class Sweep extends SerializableState {
     const { store, counters, clockState } = this.#context;
     const weak = store.weak.get(key).newest;
     if (weak === null || clockState === 'ahead') return [];
-    if (weak.value === null || store.durableVersion(key) !== null) return [this.#context.makeDurable(weak)];
+    if (weak.value === null || store.durable.slot(key) !== undefined) return [this.#context.makeDurable(weak)];
     store.dropWeak(weak);
     counters.expired++;
     return [];

@@ -96,11 +96,36 @@ describe('a change of buckets (REG28)', () => {
       } as const;
       const readBoth = () =>
         [cluster.read(1, 'cart', level), cluster.submit(1, range)].map((id) => cluster.runAndGetOutcome(id));
-      expect(readBoth()).toEqual(['NotApplied: BucketMismatch', 'NotApplied: BucketMismatch']);
+      expect(readBoth()).toEqual(['NotApplied: BucketMismatch', '']);
       cluster.runAndGetOutcome(cluster.write(1, 'cart', 'plain', level));
       expect(readBoth()).toEqual(['plain', 'cart=plain']);
     },
   );
+
+  it.each([
+    ['deleted', 'eventual', null, {}, 0],
+    ['strongly deleted', 'strong', null, {}, 1],
+    ['expired', 'eventual', 'v', { ttlMs: 100 }, 1],
+    ['weak and expired', 'weak', 'v', { ttlMs: 100 }, 1],
+  ] as const)('leaves a key absent once its new plain value is %s', (_, level, value, options, records) => {
+    const cluster = new RegistersCluster(1, { rulesVersion: 5, buckets: CARTS });
+    cluster.runAndGetOutcome(cluster.writeSibling(1, 'cart', 'sibling'));
+    restartWith(cluster, 1, { buckets: [] });
+    if (level !== 'weak') cluster.runAndGetOutcome(cluster.write(1, 'cart', 'plain', level));
+    cluster.runAndGetOutcome(cluster.write(1, 'cart', value, level, options), 10 * SECOND);
+    expect(cluster.runAndGetOutcome(cluster.read(1, 'cart', 'eventual'))).toBe('absent');
+    expect(cluster.replica(1).status().records).toBe(records);
+  });
+
+  it('leaves a key absent once its new siblings have expired, and lets a deletion free the old value', () => {
+    const cluster = new RegistersCluster(1, { rulesVersion: 5 });
+    cluster.runAndGetOutcome(cluster.write(1, 'cart', 'plain', 'eventual'));
+    restartWith(cluster, 1, { buckets: CARTS });
+    cluster.runAndGetOutcome(cluster.writeSibling(1, 'cart', 'sibling', { ttlMs: 100 }), 10 * SECOND);
+    expect(cluster.readSiblings(1, 'cart').values).toEqual([]);
+    cluster.runAndGetOutcome(cluster.write(1, 'cart', null, 'eventual'), 10 * SECOND);
+    expect(cluster.replica(1).status().records).toBe(0);
+  });
 
   it('is rejected for an initial key', () => {
     const cluster = new RegistersCluster(1, { rulesVersion: 5, initial: new Map([['cart', utf8('v')]]) });

@@ -156,10 +156,7 @@ export class RegistersEngine {
     this.#tick();
   }
 
-  get view(): Pick<
-    RegistersHost,
-    'usage' | 'isUpgraded' | 'isLogSuspect' | 'peerProgress' | 'openBackup' | 'findBucketMismatchUnder'
-  > {
+  get view(): Pick<RegistersHost, 'usage' | 'isUpgraded' | 'isLogSuspect' | 'peerProgress' | 'openBackup'> {
     return this.#registersHost;
   }
 

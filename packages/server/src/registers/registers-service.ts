@@ -281,10 +281,8 @@ export class RegistersService {
         if (fullReason === null || away === '') return fullReason;
         return `${fullReason} Expired values and tombstones take room while a member is away: start or remove ${away}.`;
       }
-      case 'BucketMismatch': {
-        const key = this.#engine?.view.findBucketMismatchUnder(request.type === 'range' ? request.prefix : request.key);
-        return `${adviceFor(code)} The key is ${JSON.stringify(key)}.`;
-      }
+      case 'BucketMismatch':
+        return 'key' in request ? `${adviceFor(code)} The key is ${JSON.stringify(request.key)}.` : null;
       case 'InvalidRequest':
         return findWriteOptionsProblem(request, this.status()?.membership.voters.length ?? 1);
       case 'NotUpgraded': {
