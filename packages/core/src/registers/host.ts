@@ -128,6 +128,10 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
     return this.#replica.isLogSuspect;
   }
 
+  get isInMinority(): boolean {
+    return this.#replica.isInMinority;
+  }
+
   /** Starts a pull from every peer in the next turn. `peerProgress` says when it has finished. */
   sync(): void {
     this.inbox.push({ type: 'sync' });

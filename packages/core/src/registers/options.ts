@@ -6,13 +6,16 @@ import type { RegisterRules } from './rules.ts';
 export interface RegisterTiming {
   /** The anti-entropy interval: how often this member exchanges missed writes with each peer. */
   readonly exchangeUs: number;
-  /** The anti-entropy interval while there are no requests and a peer has the same writes. Default: no backoff. */
+  /**
+   * The anti-entropy interval while there are no requests and a peer has the same writes. Above `awayUs - exchangeUs`, it
+   * delays the suspicion. Default: no backoff.
+   */
   readonly idleExchangeUs?: number;
   /** Timeout after which an unanswered request or an unacknowledged write is retransmitted. */
   readonly retryUs: number;
   /** The interval between audits. Each audit sends this member's checksums to all peers. */
   readonly auditUs: number;
-  /** The suspicion timeout. A peer that has been silent for this long is considered away (down). */
+  /** The suspicion timeout. A peer that has answered nothing for this long is considered away (down). */
   readonly awayUs: number;
 }
 

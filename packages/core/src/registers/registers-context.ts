@@ -20,6 +20,7 @@ import { REPLACE_JOURNAL_ADVICE } from '../log/index.ts';
 import { laterTime } from './causal-context.ts';
 import { ClockSkewMonitor, type ClockState } from './clock-skew-monitor.ts';
 import type { ClockReadings, RegisterOutbox } from './effects.ts';
+import { Liveness } from './liveness.ts';
 import type { RegisterMessage } from './message.ts';
 import {
   type Bucket,
@@ -131,6 +132,7 @@ export class RegistersContext extends SerializableState {
   readonly waitsForJoin: boolean;
   readonly store: Store;
   readonly clockSkew: ClockSkewMonitor;
+  readonly liveness: Liveness;
   #clock: HybridClock;
   readonly counters = Object.fromEntries(COUNTERS.map((name) => [name, 0])) as unknown as Counters;
   readonly #initialMembership: Membership;
@@ -185,6 +187,7 @@ export class RegistersContext extends SerializableState {
     this.#outbox = outbox;
     this.store = new Store(this.rules, { turnKeys: this.limits.turnKeys, keepsSiblings });
     this.clockSkew = new ClockSkewMonitor({ majority: majoritySize(this.voters), maxDriftMs: this.#maxDriftMs });
+    this.liveness = new Liveness(this.timing);
     this.#clock = this.#newClock();
     this.#applyMembership();
   }
@@ -504,6 +507,7 @@ export class RegistersContext extends SerializableState {
     serializeNested(field, this.store);
     serializeNested(field, this.#clock);
     serializeNested(field, this.clockSkew);
+    serializeNested(field, this.liveness);
     for (const name of COUNTERS) this.counters[name] = field(varint, this.counters[name]);
     this.now = field(json<ClockReadings>(), this.now);
     this.#hasReplayed = field(bool, this.#hasReplayed);

@@ -24,9 +24,10 @@ import { type RegistersSettings, toInitialData } from './settings.ts';
 
 /**
  * Anti-entropy intervals, long enough that an idle store costs little. Any write missed by hinted handoff is fetched
- * within a second (`exchangeUs`), because its writer's pull ends the backoff (`idleExchangeUs`).
+ * within a second (`exchangeUs`), because its writer's pull ends the backoff (`idleExchangeUs`). An idle member still
+ * notices within `awayUs` that a peer is away.
  */
-const TIMING: RegisterTiming = { ...REGISTER_TIMING, exchangeUs: 1_000_000, idleExchangeUs: 5_000_000 };
+const TIMING: RegisterTiming = { ...REGISTER_TIMING, exchangeUs: 1_000_000, idleExchangeUs: 2_000_000 };
 const PROGRESS_INTERVAL_MS = 2_000;
 
 /** The parts of the member that the registers use. */
@@ -156,7 +157,10 @@ export class RegistersEngine {
     this.#tick();
   }
 
-  get view(): Pick<RegistersHost, 'usage' | 'isUpgraded' | 'isLogSuspect' | 'peerProgress' | 'openBackup'> {
+  get view(): Pick<
+    RegistersHost,
+    'usage' | 'isUpgraded' | 'isLogSuspect' | 'isInMinority' | 'peerProgress' | 'openBackup'
+  > {
     return this.#registersHost;
   }
 

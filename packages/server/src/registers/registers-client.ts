@@ -14,7 +14,6 @@ import {
   type SiblingRequestOptions,
   type Tag,
 } from '@polder/core/registers';
-import { majoritySize } from '@polder/core/registers/internal';
 import {
   ANYTHING,
   COUNT,
@@ -263,12 +262,9 @@ export class RegistersClient {
       : 'this data directory is new, and must first fetch the registers of the other members';
   }
 
-  /** Whether so many voters are away that a strong request would probably fail here. */
+  /** Whether so few voters answer that a strong request would probably fail here. */
   isInMinority(): boolean {
-    const status = this.#service?.status() ?? null;
-    if (status === null) return false;
-    const { voters } = status.membership;
-    return voters.filter((id) => !status.away.includes(id)).length < majoritySize(voters);
+    return this.#service?.isInMinority ?? false;
   }
 
   async #write(key: string, value: Uint8Array | null, options: RegisterWriteOptions): Promise<RegisterWriteResult> {

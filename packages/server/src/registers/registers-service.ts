@@ -239,6 +239,10 @@ export class RegistersService {
     return this.#failure;
   }
 
+  get isInMinority(): boolean {
+    return this.#engine?.view.isInMinority ?? false;
+  }
+
   get isDiskFull(): boolean {
     return this.#engine?.isDiskFull ?? false;
   }

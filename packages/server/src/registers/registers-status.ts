@@ -13,7 +13,7 @@ export interface RegistersStatus {
   readonly tombstones: number;
   /** Size of all keys, values and tombstones, which counts towards the quota. */
   readonly liveBytes: number;
-  /** `away` means that the peer is suspected to be down: it has sent nothing for at least three seconds. */
+  /** `away` means that the peer is suspected to be down: it has answered nothing for at least three seconds. */
   readonly peers: readonly { readonly name: string; readonly id: number; readonly away: boolean }[];
   /** Number of writes that this member has from each origin (a writer, written as `memberId#dataDirectoryId`). */
   readonly vector: Readonly<Record<string, number>>;
