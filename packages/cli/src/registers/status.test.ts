@@ -16,6 +16,7 @@ function createStatus(vector: Record<string, number>): RegistersStatus {
     tombstones: 0,
     liveBytes: 0,
     failure: null,
+    notReady: null,
   };
   const peers = [{ name: 'm2', id: 2, away: true }];
   return { state: 'ready', ...counts, peers, vector, stalenessMs: null, counters: {} };

@@ -128,6 +128,10 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
     return this.#replica.isLogSuspect;
   }
 
+  get isShortOfMemory(): boolean {
+    return this.#replica.isShortOfMemory;
+  }
+
   get isInMinority(): boolean {
     return this.#replica.isInMinority;
   }

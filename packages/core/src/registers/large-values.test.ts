@@ -53,3 +53,15 @@ it('hints for an absent member are bounded in bytes, and it fetches the rest', (
   cluster.run(2_000_000);
   expect([cluster.replica(2).status().records, cluster.replica(1).status().hintBacklog]).toEqual([30, 0]);
 });
+
+it('a member that drops pages for lack of memory says so, until it has caught up', () => {
+  let isFull = true;
+  const cluster = new RegistersCluster(3, { isOutOfMemory: () => isFull });
+  const listShort = () => cluster.ids.filter((id) => cluster.replica(id).status().isShortOfMemory);
+  expect(listShort()).toEqual([]);
+  cluster.runAndGetOutcome(cluster.write(1, 'k', 'v', 'eventual'), 5_000 * MS);
+  expect(listShort()).toEqual([2, 3]);
+  isFull = false;
+  cluster.run(1_000 * MS);
+  expect([listShort(), cluster.describeOutcome(cluster.read(2, 'k', 'eventual'))]).toEqual([[], 'v']);
+});

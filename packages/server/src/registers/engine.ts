@@ -159,7 +159,7 @@ export class RegistersEngine {
 
   get view(): Pick<
     RegistersHost,
-    'usage' | 'isUpgraded' | 'isLogSuspect' | 'isInMinority' | 'peerProgress' | 'openBackup'
+    'usage' | 'isUpgraded' | 'isLogSuspect' | 'isInMinority' | 'isShortOfMemory' | 'peerProgress' | 'openBackup'
   > {
     return this.#registersHost;
   }
@@ -182,6 +182,11 @@ export class RegistersEngine {
   /** Whether the registers' log is waiting for disk space. */
   get isDiskFull(): boolean {
     return this.#disk.shortage?.type === 'noSpace';
+  }
+
+  /** Whether the peers' messages are dropped, because an operation of the disk hangs. */
+  get isBacklogged(): boolean {
+    return this.#measuredDisk.isBacklogged;
   }
 
   /** Size of the registers' files. */

@@ -38,9 +38,13 @@ export class MeasuredDisk implements DiskWithCallback {
    * operation hangs, the copies would fill the memory, and afterwards the disk.
    */
   admits(messageBytes: number): boolean {
-    if (this.#backlogBytes >= MAX_BACKLOG_BYTES) return false;
+    if (this.isBacklogged) return false;
     if (this.#pendingCount > 0) this.#backlogBytes += messageBytes;
     return true;
+  }
+
+  get isBacklogged(): boolean {
+    return this.#backlogBytes >= MAX_BACKLOG_BYTES;
   }
 
   onComplete(deliver: (token: number, result: DiskResult) => void): void {

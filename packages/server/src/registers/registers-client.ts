@@ -253,13 +253,12 @@ export class RegistersClient {
 
   /** Returns why clients should use another member's registers, or null if these are ready. No leader is needed. */
   whyNotReady(): string | null {
-    const failure = this.failure();
-    if (failure !== null) return `the registers have failed: ${failure}`;
-    const status = this.#service?.status() ?? null;
-    if (status === null) return 'the registers are not open yet';
-    return status.hasEverJoined
-      ? null
-      : 'this data directory is new, and must first fetch the registers of the other members';
+    return this.#service === null ? 'the registers are not open yet' : this.#service.whyNotReady();
+  }
+
+  /** Whether this member's reads stay out of date, because its heap has no room for the writes of its peers. */
+  isBehindForLackOfRoom(): boolean {
+    return this.#service?.isShortOfMemory ?? false;
   }
 
   /** Whether so few voters answer that a strong request would probably fail here. */

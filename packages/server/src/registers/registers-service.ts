@@ -239,6 +239,24 @@ export class RegistersService {
     return this.#failure;
   }
 
+  /** Returns why clients should use another member's registers, or null if these are ready. */
+  whyNotReady(): string | null {
+    const status = this.status();
+    if (this.#failure !== null) return `the registers have failed: ${this.#failure.message}`;
+    if (status === null) return 'the registers are not open yet';
+    if (status.isShortOfMemory)
+      return "the heap has no room for the other members' writes, so reads are out of date. Restart this member with a higher --max-old-space-size";
+    if (this.isDiskFull) return "the disk has no room for the other members' writes. Free some space";
+    if (this.#engine?.isBacklogged === true) return "the disk hangs, so the other members' writes are dropped";
+    return status.hasEverJoined
+      ? null
+      : 'this data directory is new, and must first fetch the registers of the other members';
+  }
+
+  get isShortOfMemory(): boolean {
+    return this.#engine?.view.isShortOfMemory ?? false;
+  }
+
   get isInMinority(): boolean {
     return this.#engine?.view.isInMinority ?? false;
   }

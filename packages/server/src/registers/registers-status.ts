@@ -6,6 +6,8 @@ export interface RegistersStatus {
   readonly state: 'opening' | 'joining' | 'ready' | 'failed' | 'stopped';
   /** Why the registers have failed, or null. */
   readonly failure: string | null;
+  /** Why clients should use another member, as in `/readyz/registers`, or null. */
+  readonly notReady: string | null;
   /** Whether a damaged tail of the log was truncated, so that this member must fetch from all others before it votes. */
   readonly isLogSuspect: boolean;
   readonly records: number;
@@ -66,6 +68,7 @@ export function buildRegistersStatus(
   return {
     state,
     failure: failure?.message ?? null,
+    notReady: service.whyNotReady(),
     peers,
     logBytes,
     liveBytes: service.usage.liveBytes,
@@ -79,7 +82,7 @@ function toState({ phase, joined }: HostStatus): RegistersStatus['state'] {
 
 function toStatistics(
   status: HostStatus,
-): Omit<RegistersStatus, 'state' | 'failure' | 'peers' | 'logBytes' | 'liveBytes'> {
+): Omit<RegistersStatus, 'state' | 'failure' | 'notReady' | 'peers' | 'logBytes' | 'liveBytes'> {
   const { records, vector, hintBacklog, uncovered, underway, superseded, collected, stalenessMs } = status;
   return {
     isLogSuspect: status.isLogSuspect,

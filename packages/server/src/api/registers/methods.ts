@@ -47,9 +47,17 @@ export function registersMethods(registers: RegistersClient | null, store: Store
     if (terms !== undefined) checkPreconditions(registers, terms);
     return registers;
   };
+  /** A client asks for readiness only when it connects. This error makes it move on. */
+  const requireCurrent = (terms: Terms | undefined): RegistersClient => {
+    const client = requireRegisters(terms);
+    if (!client.isBehindForLackOfRoom()) return client;
+    throw new RegisterError('NotServed', 'notApplied', {
+      message: `This member is not ready: ${client.whyNotReady()}.`,
+    });
+  };
   return [
     defineMethod('Read', ReadRequest, ReadResponse, async ({ key, terms }, call) => {
-      const { value, tag, ...rest } = await requireRegisters(terms).read(key, toOptions(terms, call));
+      const { value, tag, ...rest } = await requireCurrent(terms).read(key, toOptions(terms, call));
       const isInKvStore = value === null && (await existsInKvStore(store, key));
       return {
         served: resultMetadataToWire(rest),
@@ -88,7 +96,7 @@ export function registersMethods(registers: RegistersClient | null, store: Store
       },
     ),
     defineMethod('Siblings', ReadRequest, SiblingsResponse, async ({ key, terms }, call) => {
-      const { siblings, context, ...rest } = await requireRegisters(terms).siblings(key, toOptions(terms, call));
+      const { siblings, context, ...rest } = await requireCurrent(terms).siblings(key, toOptions(terms, call));
       return { served: resultMetadataToWire(rest), siblings: [...siblings], context };
     }),
     defineMethod(
@@ -97,7 +105,7 @@ export function registersMethods(registers: RegistersClient | null, store: Store
       RangeResponse,
       async ({ prefix, limit, terms, cursor }, call) => {
         const options = toOptions(terms, call, { limit: limit === 0 ? undefined : limit, cursor });
-        const { entries, more, ...rest } = await requireRegisters(terms).range(prefix, options);
+        const { entries, more, ...rest } = await requireCurrent(terms).range(prefix, options);
         return { served: resultMetadataToWire(rest), entries: [...entries], more, cursor: rest.cursor };
       },
     ),
@@ -197,7 +205,7 @@ function statusToWire(registers: RegistersClient, store: Store): StatusResponse 
     counters: toBigInts(counters),
     failure: failure ?? undefined,
     logBytes: BigInt(rest.logBytes),
-    notReady: registers.whyNotReady() ?? undefined,
+    notReady: rest.notReady ?? undefined,
     clusterId: store.status().clusterId,
     liveBytes: BigInt(rest.liveBytes),
     tombstones: BigInt(rest.tombstones),
