@@ -87,6 +87,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has not heard {{ $value }} members' registers for an hour"
+      - alert: PolderWrongClock
+        expr: polder_registers_clock_wrong{job="polder"} == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "the clock of {{ $labels.instance }} is wrong, so its registers reject requests"
       - alert: PolderSlowPeers
         expr: >
           histogram_quantile(0.99, sum by (instance, To, le)

@@ -15,7 +15,7 @@ import { integerParser } from '../integer-flag.ts';
 import { polderCommand, shellQuote } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { callRegisters } from './call.ts';
-import { fetchRegistersRows, formatRegistersTable } from './status.ts';
+import { fetchRegistersRows, formatRegistersTable, listProblems } from './status.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'];
 const MAX_TIMEOUT_MS = 600_000;
@@ -79,9 +79,7 @@ export function addRegisterCommands(program: Command, terminal: Terminal): void 
       const cluster = locateCluster(options);
       const rows = await fetchRegistersRows(cluster.members);
       terminal.data(options.json ? JSON.stringify({ members: rows }) : formatRegistersTable(rows));
-      for (const { name, status } of rows) {
-        if (status?.failure) terminal.progress(`The registers of ${name} have failed: ${status.failure}`);
-      }
+      for (const problem of rows.flatMap(listProblems)) terminal.progress(problem);
       if (rows.every(({ status }) => status === null)) throw await unreachableError(cluster);
     });
 }

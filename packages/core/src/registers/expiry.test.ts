@@ -120,3 +120,35 @@ describe('a weak deletion (REG1)', () => {
     expect(liveBytes(cluster)).toEqual([0, 0, 0]);
   });
 });
+
+it('a member that starts alone with a clock behind its log handles no deadline, until a majority confirms the clock', () => {
+  const warnings: string[] = [];
+  const buckets = [{ prefix: 'cart', admits: 'siblings' }] as const;
+  const cluster = new RegistersCluster(3, { rulesVersion: 5, buckets, onWarning: (text) => warnings.push(text) });
+  const write = (key: string, options = {}) =>
+    cluster.runAndGetOutcome(cluster.write(1, key, 'v', 'eventual', options));
+  write('ended', { ttlMs: 100 });
+  cluster.crash(3);
+  cluster.crash(2);
+  write('session', { ttlMs: 60_000 });
+  write('ended', { ttlMs: 100 });
+  write('latest');
+  for (const id of cluster.ids) cluster.member(id).wallMs -= 600_000;
+  cluster.start(1);
+  expect([
+    write('new', { ttlMs: 60_000 }),
+    cluster.runAndGetOutcome(cluster.writeSibling(1, 'cart', 'v', { ttlMs: 60_000 })),
+    cluster.runAndGetOutcome(cluster.read(1, 'ended', 'eventual')),
+  ]).toEqual(Array(3).fill('NotApplied: ClockDrift'));
+  expect([write('plain'), cluster.runAndGetOutcome(cluster.read(1, 'session', 'eventual'))]).toEqual([
+    'written at eventual',
+    'v',
+  ]);
+  expect([cluster.replica(1).status().clock, warnings]).toEqual(['behind', [expect.stringContaining('its own log')]]);
+  cluster.start(2);
+  cluster.run(1_000_000);
+  expect([write('new', { ttlMs: 60_000 }), cluster.replica(1).status().clock]).toEqual([
+    'written at eventual',
+    'trusted',
+  ]);
+});

@@ -143,6 +143,7 @@ export class RegistersContext extends SerializableState {
   readonly #options: RegistersOptions;
   /** The warnings that were given. They are not saved, because they do not affect the protocol. */
   readonly #warnings = new Set<string>();
+  #lastClockState: ClockState = 'trusted';
   readonly bucketsChecksum: number;
   /** The newest membership epoch written to the log. Its record may not be durable yet. */
   #loggedEpoch = 0;
@@ -155,6 +156,8 @@ export class RegistersContext extends SerializableState {
   boot = 0;
   /** The wall-clock time at which this process started. */
   startWallMs = 0;
+  /** The latest time in the log at the start. */
+  #loggedTimeMs = 0;
   #lastWriteSequence: WriteSequenceNumber = 0;
   #pendingRecords: PendingRecord[] = [];
   #lastDotSequence = 0;
@@ -322,6 +325,7 @@ export class RegistersContext extends SerializableState {
     }
     this.#applyMembership();
     this.store.resetCounters();
+    this.#loggedTimeMs = Math.max(this.store.latestTagMs, this.store.collectedThrough?.time.physicalMs ?? 0);
     if ((this.#options.rulesVersion ?? 0) >= EXPIRY_RULES) this.upgrade(onDurable);
     this.#checkBuckets();
     this.#lastDotSequence = this.store.lastSequence(this.member, this.directory);
@@ -417,7 +421,9 @@ export class RegistersContext extends SerializableState {
   /** Returns why this member cannot answer a read of the key with this version, or null if it can. */
   findReadFailure(key: string, version: Version | null): FailureCode | null {
     if (version === null) return this.store.hasBucketMismatch(key) ? 'BucketMismatch' : null;
-    return version.expiresAtMs !== undefined && this.clockState !== 'trusted' ? 'ClockDrift' : null;
+    if (version.expiresAtMs === undefined) return null;
+    const mayHaveExpired = this.isClockBehindLog && isExpired(version, this.#loggedTimeMs);
+    return mayHaveExpired || this.clockState !== 'trusted' ? 'ClockDrift' : null;
   }
 
   /**
@@ -497,6 +503,32 @@ export class RegistersContext extends SerializableState {
   }
 
   /**
+   * Whether the wall clock shows an earlier time than the log did at the start, and no majority has confirmed it. The
+   * log may be the one that is wrong, so this stops only what depends on a deadline. Two trusted clocks can differ by
+   * twice the limit.
+   */
+  get isClockBehindLog(): boolean {
+    return this.now.wallMs < this.#loggedTimeMs - 2 * this.#maxDriftMs && !this.clockSkew.isConfirmedAt(this.now);
+  }
+
+  /** What operators are told about the wall clock. */
+  get reportedClockState(): ClockState {
+    return this.clockState === 'trusted' && this.isClockBehindLog ? 'behind' : this.clockState;
+  }
+
+  /** Warns each time that the clock goes wrong. */
+  warnAboutClock(): void {
+    const state = this.reportedClockState;
+    if (state === this.#lastClockState) return;
+    this.#lastClockState = state;
+    if (state === 'trusted') return;
+    const reference = this.clockState === 'trusted' ? 'the writes in its own log' : 'those of most members';
+    this.#options.onWarning?.(
+      `The clock of this member is ${state === 'ahead' ? 'ahead of' : 'behind'} ${reference}, so requests that depend on it fail with ClockDrift. Set the clock.`,
+    );
+  }
+
+  /**
    * Advances the hybrid clock past a received tag, unless the tag is too far ahead. The version is accepted either way.
    */
   observeTag(tag: Tag): void {
@@ -513,6 +545,7 @@ export class RegistersContext extends SerializableState {
     this.#hasReplayed = field(bool, this.#hasReplayed);
     this.boot = field(varint, this.boot);
     this.startWallMs = field(varint, this.startWallMs);
+    this.#loggedTimeMs = field(varint, this.#loggedTimeMs);
     this.#loggedEpoch = field(varint, this.#loggedEpoch);
     this.#lastWriteSequence = field(varint, this.#lastWriteSequence);
     this.#pendingRecords = field(list(PENDING_RECORD_CODEC), this.#pendingRecords);

@@ -56,7 +56,7 @@ export function adviceFor(code: RegisterErrorCode): string {
     case 'NotJoined':
       return 'This member is still joining: it has not heard from enough members within the time limit. Check that they are running and can reach it, or raise the timeout.';
     case 'ClockDrift':
-      return 'The clock of this member differs too much from most others. Set the clock, or ask another member.';
+      return 'The clock of this member differs too much from most others, or is behind its own log. Set the clock, or ask another member.';
     case 'LevelRefused':
       return 'Keys with this prefix accept only strong writes.';
     case 'SiblingsOnly':

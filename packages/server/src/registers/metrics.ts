@@ -81,6 +81,11 @@ function writeStatus({ counters, stalenessMs, ...status }: HostStatus, out: Expo
   out.counter('polder_registers_expired_total', 'Expired values that this member has removed.', counters.expired);
   out.gauge('polder_registers_joined', 'Whether this member counts towards quorums.', status.joined ? 1 : 0);
   out.gauge(
+    'polder_registers_clock_wrong',
+    'Whether this member’s clock differs too much from most others, or is behind its own log.',
+    status.clock === 'trusted' ? 0 : 1,
+  );
+  out.gauge(
     'polder_registers_staleness_seconds',
     'Upper bound on the age of any durable write that this member has not seen.',
     stalenessMs === null ? [] : stalenessMs / 1_000,

@@ -1,4 +1,4 @@
-import type { HostStatus } from '@polder/core/registers';
+import type { ClockState, HostStatus } from '@polder/core/registers';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { RegistersService } from './registers-service.ts';
 
@@ -8,6 +8,8 @@ export interface RegistersStatus {
   readonly failure: string | null;
   /** Why clients should use another member, as in `/readyz/registers`, or null. */
   readonly notReady: string | null;
+  /** Whether this member's wall clock is right, by the other members' clocks or else by its own log. */
+  readonly clock: ClockState;
   /** Whether a damaged tail of the log was truncated, so that this member must fetch from all others before it votes. */
   readonly isLogSuspect: boolean;
   readonly records: number;
@@ -39,6 +41,7 @@ export interface RegistersStatus {
 }
 
 const EMPTY_STATISTICS = {
+  clock: 'trusted' as const,
   isLogSuspect: false,
   records: 0,
   tombstones: 0,
@@ -85,6 +88,7 @@ function toStatistics(
 ): Omit<RegistersStatus, 'state' | 'failure' | 'notReady' | 'peers' | 'logBytes' | 'liveBytes'> {
   const { records, vector, hintBacklog, uncovered, underway, superseded, collected, stalenessMs } = status;
   return {
+    clock: status.clock,
     isLogSuspect: status.isLogSuspect,
     records,
     tombstones: status.tombstones,
