@@ -73,4 +73,9 @@ for (; !stopController.signal.aborted; await sleep(1_000)) {
   oracle.note(`${machine} has stopped: ${error.code} ${error.message}`);
   if (!DISK_FAILURE.test(`${error.code} ${error.message}`))
     oracle.fail('No stop', `m${machine}: ${error.code} ${error.stack}`);
+  if (/EIO.*sync|sync.*EIO/.test(error.message)) {
+    // After a failed sync, the page cache shows bytes that the disk lacks, so the manual asks for a reboot.
+    oracle.after(1, { type: 'crash', member: machine, power: true });
+    oracle.after(500_000, { type: 'restart', member: machine });
+  }
 }
