@@ -121,6 +121,29 @@ describe('store.registers', () => {
     expect(await textOf(registers, 'flag', { level: 'strong', degradeTo: 'eventual', timeout: '3s' })).toBe('off');
   });
 
+  test('degrades without waiting for members that it cannot reach, and returns to the majority', async () => {
+    const { urls, network, members } = await startThree();
+    const proxies = await Promise.all(urls.slice(1).map((url) => FaultyProxy.start(Number(new URL(url).port))));
+    onTestFinished(() => Promise.all(proxies.map((proxy) => proxy.close())));
+    for (const proxy of proxies) proxy.blackhole();
+    network.cut('m1');
+    // Without a leader, the member does not tell the client the real addresses.
+    await expect.poll(() => members[0].registers.isInMinority() && !members[0].leader(), { timeout: 30_000 }).toBe(true);
+    const registers = await open([urls[0], ...proxies.map(({ address }) => address)], { requireLeader: false });
+    // Waiting for any part of this timeout would outlast the test.
+    const options = { degradeTo: 'eventual', timeout: '12h' };
+    const sendAll = async () =>
+      [
+        await registers.read('k', { level: 'strong', ...options }),
+        await registers.write('k', 'v', { copies: 'majority', ...options }),
+        await registers.delete('k', { copies: 2, ...options }),
+        await registers.update('carts/a', () => 'v', { copies: 'majority', ...options }),
+      ].map(({ isDegraded }) => isDegraded);
+    expect(await sendAll()).toEqual([true, true, true, true]);
+    network.heal();
+    await expect.poll(sendAll, { timeout: 30_000 }).toEqual([false, false, false, false]);
+  });
+
   test('a member that wakes from a pause rejects the write that timed out meanwhile', async () => {
     const cluster = await ProcessCluster.launch(polderProgram({}), 1);
     onTestFinished(() => cluster.close());

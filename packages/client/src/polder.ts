@@ -44,6 +44,8 @@ export type RegisterOperation = 'read' | 'write' | 'siblings';
 export interface RegisterResponse {
   /** The consistency level at which the request was served. */
   readonly level: string;
+  /** Present if `degradeTo` was used. */
+  readonly isDegraded?: true;
   /** The ids of the members that the request reached. */
   readonly reached: readonly number[];
   readonly stalenessMs: number | null;

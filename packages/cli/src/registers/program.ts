@@ -98,7 +98,10 @@ function addReadOrWriteCommand(program: Command, nameAndArguments: string): Comm
   return clusterCommand(program, nameAndArguments)
     .addOption(new Option('--level <level>', 'consistency level').choices(LEVELS).default('eventual'))
     .addOption(
-      new Option('--degrade-to <level>', 'level to accept if strong is not available').choices(LEVELS.slice(0, 3)),
+      new Option(
+        '--degrade-to <level>',
+        'level to accept without a majority, for strong requests and --copies',
+      ).choices(LEVELS.slice(0, 3)),
     )
     .option('--token-file <file>', 'file that carries a session from one command to the next')
     .option('--timeout-ms <n>', 'time limit in milliseconds', integerParser(1, MAX_TIMEOUT_MS), 5_000)
@@ -151,8 +154,8 @@ async function locateTarget({ member, ...flags }: RegisterOptions): Promise<Loca
   throw new CommandError(ExitCode.usage, `There is no member "${member}". The members are ${names}.`);
 }
 
-function describeResponse({ level, reached, stalenessMs }: RegisterResponse): string {
+function describeResponse({ level, reached, stalenessMs, isDegraded }: RegisterResponse): string {
   const staleness = stalenessMs === null ? 'unknown' : `${stalenessMs} ms`;
   const members = `${reached.length === 1 ? 'member' : 'members'} ${reached.join(', ')}`;
-  return `Served at level ${level} by ${members}; staleness ${staleness}.`;
+  return `Served at level ${level} by ${members}${isDegraded ? ' (degraded)' : ''}; staleness ${staleness}.`;
 }

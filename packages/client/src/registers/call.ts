@@ -14,6 +14,11 @@ import { type CallEnvironment, type MemberSource, type RegisterConnection, SERVI
 const DEFAULT_TIMEOUT_MS = 5_000;
 /** The fraction of the timeout that a call may wait for a member outside of the minority. */
 const MAJORITY_SEARCH_SHARE = 1 / 4;
+/** A call that may degrade waits only as long as a new connection takes: this many round trips, but at least the minimum. */
+const DIAL_ROUND_TRIPS = 5;
+const MIN_DIAL_WAIT_MS = 60;
+/** How members of 0.4.0 reject `degradeTo` beside `copies`. */
+const OLD_MEMBER_REJECTION = 'degradeTo must be a weaker level, and requires level strong';
 /** The longest timeout that a member accepts. */
 const MAX_TIMEOUT_MS = 86_400_000;
 /** No attempt begins with less time left, because it could turn a certain failure into an unknown outcome. */
@@ -73,6 +78,8 @@ export interface CallPlan {
   readonly attemptShare: number;
   /** Whether a member that is cut off from the majority is only the last resort. */
   readonly prefersMajority: boolean;
+  /** Whether such a member answers at once, because the request has a `degradeTo`. */
+  readonly mayDegrade: boolean;
   readonly encode: (
     terms: Pick<Terms, 'timeoutMs' | 'avoidMinority' | 'notAfterMs'>,
     tag: string | undefined,
@@ -82,6 +89,8 @@ export interface CallPlan {
 export class RegisterCall {
   /** Whether the call has given up looking for a member that is in contact with a majority. */
   acceptsMinority = false;
+  /** Whether a member has rejected `degradeTo` beside `copies`, so that the next attempts must do without. */
+  hasMetOldMember = false;
   readonly #members: MemberSource;
   readonly #environment: CallEnvironment;
   readonly #signal: AbortSignal | undefined;
@@ -105,8 +114,9 @@ export class RegisterCall {
   send(plan: CallPlan): Promise<Uint8Array> {
     const path = `${SERVICE}/${plan.method}`;
     return withSpan(path, async (trace) => {
-      for (;;) {
-        const connection = this.#members.current(this.#tried) ?? (await this.connect());
+      for (let next: RegisterConnection | null = null; ; ) {
+        const connection: RegisterConnection = next ?? this.#members.current(this.#tried) ?? (await this.connect());
+        next = null;
         this.#throwIfOver();
         trace?.onAttempt(connection.endpoint);
         const terms = {
@@ -120,7 +130,14 @@ export class RegisterCall {
         try {
           return await connection.call(path, message, options, isRepeatable);
         } catch (cause) {
-          this.#onFailure(plan, connection, cause);
+          const failure = readFailure(cause);
+          const { code, outcome, message: reason } = failure.error;
+          if (plan.mayDegrade && terms.avoidMinority && code === 'NoMajority' && outcome === 'notApplied')
+            next = await this.#findMajority(connection, options.timeoutMs - this.#remainingMs);
+          else if (plan.mayDegrade && !this.hasMetOldMember && reason.includes(OLD_MEMBER_REJECTION)) {
+            this.hasMetOldMember = true;
+            next = connection;
+          } else this.#onFailure(plan, connection, failure);
         }
       }
     });
@@ -155,9 +172,18 @@ export class RegisterCall {
     }
   }
 
+  /** Returns a member with a majority if one is found quickly. Otherwise, and the second time, the call settles for less. */
+  async #findMajority(minority: RegisterConnection, roundTripMs: number): Promise<RegisterConnection | null> {
+    const dialMs = Math.max(MIN_DIAL_WAIT_MS, DIAL_ROUND_TRIPS * roundTripMs);
+    const waitMs = Math.min(dialMs, this.#remainingMs * MAJORITY_SEARCH_SHARE);
+    const found = (await this.#members.findMajority?.(minority, waitMs)) ?? null;
+    this.acceptsMinority = found === null || this.#hasMetMinority;
+    this.#hasMetMinority = true;
+    return found;
+  }
+
   /** Throws unless another attempt is safe, and may succeed. */
-  #onFailure({ type }: CallPlan, connection: RegisterConnection, cause: unknown): void {
-    const { error, tag } = readFailure(cause);
+  #onFailure({ type }: CallPlan, connection: RegisterConnection, { error, tag }: ReturnType<typeof readFailure>): void {
     // An attempt that ran out of time says less than the failure before it.
     if (error.code !== 'Timeout' || this.#lastError === null || type !== 'read') this.#lastError = error;
     if (type !== 'read' && error.outcome === 'unknown') this.#outcome = 'unknown';

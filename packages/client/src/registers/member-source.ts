@@ -15,6 +15,11 @@ export interface MemberSource {
   current(tried: ReadonlySet<string>): RegisterConnection | null;
   /** Finds a ready member that was not tried. Rejects with a `ClientError` if there is none. */
   find(tried: ReadonlySet<string>): Promise<RegisterConnection>;
+  /**
+   * Finds another member that has a majority. Waits at most `waitMs`, and not at all if that was in vain recently. The
+   * search continues in the background. Absent if there is no other member.
+   */
+  findMajority?(minority: RegisterConnection, waitMs: number): Promise<RegisterConnection | null>;
   /** Converts a time on this process's monotonic clock to the member's wall clock. */
   toMemberTime(connection: RegisterConnection, monotonicMs: number): bigint;
   /** Sends later requests to another member. */

@@ -16,6 +16,10 @@ const DIAL_STAGGER_MS = 250;
 const PROBE_TIMEOUT_MS = 2_000;
 /** A connection that was idle for this long is probed first, because a write on a dead one has an unknown outcome. */
 const IDLE_MS = 10_000;
+/** The pause between two searches for a member with a majority. */
+const MAJORITY_SEARCH_PAUSE_MS = 1_000;
+/** For this long after a search has failed, calls do not wait for the next one. */
+const MAJORITY_SEARCH_MEMORY_MS = 30_000;
 
 type MembersOptions = Pick<FailoverOptions, 'endpoints' | 'tls' | 'user'> & CallEnvironment;
 
@@ -23,12 +27,18 @@ export class RegisterMembers implements MemberSource {
   readonly #options: MembersOptions;
   readonly #connections = new Map<string, MemberConnection>();
   readonly #dials = new Map<string, Promise<MemberConnection>>();
-  /** By address, a member's wall clock minus this process's monotonic clock. Latency only lowers the estimate. */
-  readonly #clockOffsetsMs = new Map<string, number>();
+  /**
+   * Each member's last status, by address. `clockOffsetMs` is its wall clock minus this process's monotonic clock. Latency
+   * only lowers that estimate.
+   */
+  readonly #reports = new Map<string, { readonly clockOffsetMs: number; readonly isInMinority: boolean }>();
   #current: MemberConnection | null = null;
   #lastUsedMs = 0;
   /** The search for the next current member, which all waiting calls share. */
   #search: Promise<MemberConnection> | null = null;
+  #majoritySearch: Promise<void> | null = null;
+  /** The last result of `findMajority`. */
+  #majority = { connection: null as MemberConnection | null, atMs: Number.NEGATIVE_INFINITY };
 
   constructor(options: MembersOptions) {
     this.#options = options;
@@ -54,11 +64,38 @@ export class RegisterMembers implements MemberSource {
     return this.#search;
   }
 
+  async findMajority(minority: MemberConnection, waitMs: number): Promise<MemberConnection | null> {
+    const { clock } = this.#options;
+    const { connection, atMs } = this.#majority;
+    const ageMs = clock.monotonicMs() - atMs;
+    if (connection?.isUsable === true && connection !== minority && ageMs < IDLE_MS) return connection;
+    if (connection !== null || ageMs >= MAJORITY_SEARCH_PAUSE_MS)
+      this.#majoritySearch ??= this.#searchMajority(minority.endpoint);
+    if (connection === null && ageMs < MAJORITY_SEARCH_MEMORY_MS) return null;
+    const ended = new AbortController();
+    await Promise.race([this.#majoritySearch, clock.sleep(waitMs, ended.signal)]);
+    ended.abort();
+    if (this.#majoritySearch !== null) this.#majority = { connection: null, atMs: clock.monotonicMs() };
+    return this.#majority.connection;
+  }
+
+  async #searchMajority(minority: Endpoint): Promise<void> {
+    const { endpoints, clock } = this.#options;
+    const others = endpoints.inDialOrder().filter(({ address }) => address !== minority.address);
+    const attempts = others.map(async (endpoint) => {
+      const connection = await this.#dial(endpoint);
+      return this.#reports.get(endpoint.address)?.isInMinority === true ? Promise.reject() : connection;
+    });
+    this.#majority = { connection: await Promise.any(attempts).catch(() => null), atMs: clock.monotonicMs() };
+    this.#majoritySearch = null;
+  }
+
   toMemberTime({ endpoint }: MemberConnection, monotonicMs: number): bigint {
-    return BigInt(Math.ceil(monotonicMs + (this.#clockOffsetsMs.get(endpoint.address) as number)));
+    return BigInt(Math.ceil(monotonicMs + (this.#reports.get(endpoint.address)?.clockOffsetMs as number)));
   }
 
   leave(connection: MemberConnection): void {
+    if (this.#majority.connection === connection) this.#majority.atMs = Number.NEGATIVE_INFINITY;
     if (this.#current !== connection) return;
     this.#current = null;
     this.#options.endpoints.onFailed(connection.endpoint);
@@ -107,8 +144,8 @@ export class RegisterMembers implements MemberSource {
       leaderless: {
         metadata: credentials === undefined ? {} : { authorization: `Basic ${credentials}` },
         probe: async (grpc, timeoutMs) => {
-          const { wallMs } = await checkReady(grpc, endpoint, timeoutMs);
-          this.#clockOffsetsMs.set(endpoint.address, Number(wallMs) - clock.monotonicMs());
+          const { wallMs, isInMinority } = await checkReady(grpc, endpoint, timeoutMs);
+          this.#reports.set(endpoint.address, { clockOffsetMs: Number(wallMs) - clock.monotonicMs(), isInMinority });
         },
       },
       onUnhealthy: (unhealthy) => this.leave(unhealthy),

@@ -98,7 +98,8 @@ export class RegisterOperations {
     this.#updates.set(key, ended);
     try {
       if (previous !== undefined) await this.#waitAtMost(previous, options);
-      const [{ siblings, context }] = await this.#readKey(ownSession, 'Siblings', wire.SiblingsResponse, key, options);
+      const reading = { ...options, degradeTo: undefined };
+      const [{ siblings, context }] = await this.#readKey(ownSession, 'Siblings', wire.SiblingsResponse, key, reading);
       const merged = await merge(siblings.map(({ value, tag }) => toEntry(key, value, tag)));
       return await this.#write(ownSession, key, merged === null ? null : toValue(merged), options, context);
     } finally {
@@ -199,14 +200,21 @@ export class RegisterOperations {
         ? undefined
         : BigInt(Math.min(Math.ceil(toMilliseconds(ttl, 'The option ttl')), Number.MAX_SAFE_INTEGER));
     const copies = copiesToWire(options.copies);
-    const request = { key: this.#withPrefix(key), context, copies };
+    const request = { key: this.#withPrefix(key), context };
     const method = `${value === null ? 'Delete' : 'Write'}${(ttlMs ?? copies) === undefined ? '' : 'WithOptions'}`;
     const type =
       context !== undefined ? 'update' : level === 'strong' && degradeTo === undefined ? 'strongWrite' : 'write';
-    const [, result] = await this.#send(session, { method, type }, wire.WriteResponse, options, (terms, tag) =>
-      value === null
-        ? wire.DeleteRequest.encode({ ...request, terms, tag }).finish()
-        : wire.WriteRequest.encode({ ...request, terms, tag, value, ttlMs }).finish(),
+    const [, result] = await this.#send(
+      session,
+      { method, type },
+      wire.WriteResponse,
+      options,
+      (terms, tag, omitsCopies) => {
+        const attempt = { ...request, terms, tag, copies: omitsCopies ? undefined : copies };
+        return value === null
+          ? wire.DeleteRequest.encode(attempt).finish()
+          : wire.WriteRequest.encode({ ...attempt, value, ttlMs }).finish();
+      },
     );
     return result;
   }
@@ -215,8 +223,8 @@ export class RegisterOperations {
     session: Session,
     plan: Pick<CallPlan, 'method' | 'type'> & { readonly onMinority?: (() => void) | undefined },
     codec: wire.MessageFns<Response>,
-    { level = session === null ? 'eventual' : 'causal', degradeTo, copies = 1, ...options }: RegisterWriteOptions,
-    encode: (terms: wire.Terms, tag: string | undefined) => Uint8Array,
+    { level = session === null ? 'eventual' : 'causal', degradeTo, copies, ...options }: RegisterWriteOptions,
+    encode: (terms: wire.Terms, tag: string | undefined, omitsCopies: boolean) => Uint8Array,
   ): Promise<[Response, RegisterResult]> {
     const sentToken = sessionFor(session, { level })?.token;
     const terms = {
@@ -226,15 +234,19 @@ export class RegisterOperations {
       maxWaitMs: degradeTo === undefined ? MAX_WAIT_MS : 0,
     };
     const call = new RegisterCall(this.#members, this.#environment, options);
+    // For a member of 0.4.0, the client does the degrading: it asks for the copies only where there is a majority.
+    const omitsCopies = (): boolean => call.hasMetOldMember && call.acceptsMinority;
     const message = await call.send({
       ...plan,
-      prefersMajority: level === 'strong' || copies !== 1 || plan.onMinority !== undefined,
+      prefersMajority: level === 'strong' || (copies ?? 1) !== 1 || plan.onMinority !== undefined,
       attemptShare: level === 'strong' && degradeTo === undefined ? STRONG_ATTEMPT_SHARE : 1,
-      encode: (attempt, tag) => encode({ ...terms, ...attempt }, tag),
+      mayDegrade: degradeTo !== undefined && (level === 'strong' || (copies !== undefined && plan.type !== 'read')),
+      encode: (attempt, tag) =>
+        encode({ ...terms, ...attempt, ...(call.hasMetOldMember && { degradeTo: 0 }) }, tag, omitsCopies()),
     });
     if (call.acceptsMinority) plan.onMinority?.();
     const response = codec.decode(message);
-    const result = toResult(response.served as wire.Served);
+    const result = toResult(response.served as wire.Served, level, omitsCopies());
     if (session === null || result.token === null) return [response, result];
     session.token = session.token === sentToken ? result.token : mergeTokens(session.token, result.token);
     return [response, { ...result, token: session.token }];
@@ -290,9 +302,12 @@ function toEntry(key: string, value: Uint8Array, tag: string): RegisterEntry {
   return Object.assign(new DecodedValue(key, value), { tag });
 }
 
-function toResult({ level, reached, stalenessMs, token }: wire.Served): RegisterResult {
+function toResult(served: wire.Served, requested: ConsistencyLevel, hasFewerCopies: boolean): RegisterResult {
+  const { level, reached, stalenessMs, token, isDegraded } = served;
   return {
     level: LEVELS[level] ?? 'eventual',
+    // Members of 0.4.0 report only the level.
+    isDegraded: isDegraded || hasFewerCopies || level < LEVELS.indexOf(requested),
     reached: reached.map(Number),
     stalenessMs: stalenessMs === undefined ? null : Number(stalenessMs),
     token: token === undefined ? null : Buffer.from(token).toString('base64url'),

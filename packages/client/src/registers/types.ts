@@ -5,7 +5,10 @@ export type ConsistencyLevel = 'weak' | 'eventual' | 'causal' | 'strong';
 export interface RegisterReadOptions extends RequestOptions {
   /** Default: `eventual`, or `causal` in a session. */
   readonly level?: ConsistencyLevel | undefined;
-  /** The level at which a strong request is served if no majority has responded after half of the timeout. */
+  /**
+   * The level at which a strong request is served without a majority: after half of the timeout, or at once if the member
+   * knows that it has none. With `eventual`, a write with `copies` then settles for fewer.
+   */
   readonly degradeTo?: Exclude<ConsistencyLevel, 'strong'> | undefined;
 }
 
@@ -24,6 +27,8 @@ export interface RegisterEntry extends Pick<Entry, 'key' | 'bytes' | 'text' | 'j
 /** How a request was served. */
 export interface RegisterResult {
   readonly level: ConsistencyLevel;
+  /** Whether `degradeTo` was used: the level is lower than requested, or fewer members hold the write. */
+  readonly isDegraded: boolean;
   /** The IDs of the members that took part. */
   readonly reached: readonly number[];
   /** The member had every durable write older than this, or null if it knows no such bound. */

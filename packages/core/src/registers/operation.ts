@@ -3,7 +3,14 @@ import { bool, bytes, list, oneOf, orNull, record, string, varint, varintOr } fr
 import { addToContext, CAUSAL_CONTEXT, type CausalContext } from './causal-context.ts';
 import { KEY_PAGE, type KeyPage } from './message.ts';
 import type { RegistersContext } from './registers-context.ts';
-import { type FailureCode, needsUpgrade, REQUEST_CODEC, type RegisterEntry, type RegisterRequest } from './request.ts';
+import {
+  type FailureCode,
+  isWrite,
+  needsUpgrade,
+  REQUEST_CODEC,
+  type RegisterEntry,
+  type RegisterRequest,
+} from './request.ts';
 import { TAG, type Tag, VERSION, type Version } from './version.ts';
 
 const STAGES = ['waiting', 'querying', 'storing', 'logging', 'gathering', 'copying', 'scanning'] as const;
@@ -59,8 +66,9 @@ export interface Operation {
   readonly requestId: number;
   request: RegisterRequest;
   readonly deadlineUs: number;
-  /** When a strong request falls back to the weaker level in its `degradeTo`. Infinity if it has no fallback. */
+  /** When the request falls back to its `degradeTo`. Infinity if it has no fallback. */
   degradeAtUs: number;
+  isDegraded: boolean;
   retryAtUs: number;
   stage: Stage;
   /** What the client's session has seen, or null without a session. */
@@ -115,6 +123,7 @@ export const OPERATION = record<Operation>({
   version: orNull(VERSION),
   isLocallyDurable: bool,
   hasWaited: bool,
+  isDegraded: bool,
   replies: list(REPLY),
   parentNumber: orNull(varint),
   rangeScan: orNull(RANGE_SCAN),
@@ -150,7 +159,8 @@ export function timeoutAtUs({ deadlineUs, stage, request: { timeoutUs, maxWaitUs
 
 /** Returns the time at which to fall back to `degradeTo`. A write cannot fall back until it is durable locally. */
 export function degradeTimeUs({ degradeAtUs, request, stage, isLocallyDurable }: Operation): number {
-  return request.type === 'write' && stage === 'storing' && !isLocallyDurable ? Number.POSITIVE_INFINITY : degradeAtUs;
+  const isLogging = isWrite(request) && (stage === 'storing' || stage === 'logging') && !isLocallyDurable;
+  return isLogging ? Number.POSITIVE_INFINITY : degradeAtUs;
 }
 
 /** Whether a request must wait until this member has joined the current epoch (membership version). */

@@ -6,7 +6,7 @@ import { type ByteReader, type ByteWriter, utf8 } from '../base/bytes.ts';
 import { bytes, json, messages, oneOf, orNull, string, varint } from '../consensus/codecs.ts';
 import type { Codec } from '../consensus/replica.ts';
 import { MAX_CONTEXT_BYTES } from './causal-context.ts';
-import type { Bucket } from './options.ts';
+import { type Bucket, majoritySize } from './options.ts';
 import { isAcceptableTime, MAX_KEY_BYTES, MAX_VALUE_BYTES, type Sibling, TAG, type Tag } from './version.ts';
 
 /** The consistency levels, from weakest to strongest. */
@@ -20,7 +20,10 @@ const MAX_TIMEOUT_US = 86_400_000_000;
 /** The options that every request has. */
 export interface RegisterRequestOptions {
   readonly level: Level;
-  /** The level that a `strong` request falls back to if no majority responds. Null disables the fallback. */
+  /**
+   * The level that a `strong` request falls back to if no majority responds. With `eventual`, a write with `copies`
+   * settles for fewer. Null disables the fallback.
+   */
   readonly degradeTo: Exclude<Level, 'strong'> | null;
   readonly timeoutUs: number;
   /** Fails the request early if it cannot begin within this time, so that its client can try another member. */
@@ -31,9 +34,11 @@ export interface RegisterRequestOptions {
 
 /**
  * Request options for keys that keep siblings (concurrent values). Such keys have no single newest value, so they
- * support neither the `strong` level nor `degradeTo`.
+ * do not support the `strong` level.
  */
-export type SiblingRequestOptions = Omit<RegisterRequestOptions, 'level' | 'degradeTo'> & { readonly degradeTo: null };
+export type SiblingRequestOptions = Omit<RegisterRequestOptions, 'level' | 'degradeTo'> & {
+  readonly degradeTo: 'eventual' | null;
+};
 
 /** Options of writes below the `strong` level. They need rules version 5. */
 interface WriteOptions {
@@ -86,6 +91,8 @@ export type RegisterRequest =
 export interface RegisterResponseMetadata {
   /** The level achieved. It is lower than requested only if the caller allowed that with `degradeTo`. */
   readonly level: Level;
+  /** Set if `degradeTo` was used: the level is lower than requested, or fewer members hold the write. */
+  readonly isDegraded?: true;
   /** The members that took part in the request. */
   readonly reached: readonly number[];
   /**
@@ -215,7 +222,7 @@ const COMMON_FIELDS = {
   timeoutUs: varint,
   token: orNull(bytes),
 };
-const SIBLING_FIELDS = { ...COMMON_FIELDS, degradeTo: oneOf([undefined, undefined, undefined, undefined, null]) };
+const SIBLING_FIELDS = { ...COMMON_FIELDS, degradeTo: oneOf([undefined, 'eventual', undefined, undefined, null]) };
 
 const EXTENSION_NAMES = ['ttlMs', 'copies', 'after', 'maxWaitUs'] as const;
 type WithoutExtensions<Request> = Request extends unknown ? Omit<Request, (typeof EXTENSION_NAMES)[number]> : never;
@@ -314,8 +321,15 @@ export function findWriteOptionsProblem(request: RegisterRequest, voterCount: nu
   if (ttlMs !== undefined && level === 'strong') return 'a strong write cannot expire. Use level causal with copies';
   if (copies === undefined) return null;
   if (level === 'weak' || level === 'strong') return 'copies needs level eventual or causal';
+  if ((request.degradeTo ?? 'eventual') !== 'eventual') return 'a write with copies can degrade only to eventual';
   if (copies === 'majority' || isCount(copies, voterCount)) return null;
   return `copies must be "majority", or from 1 to the number of voters (${voterCount})`;
+}
+
+/** Returns how many voters must hold a write below `strong`. It is 1 for any other request. */
+export function countNeededCopies(request: RegisterRequest, voters: readonly number[]): number {
+  const copies = isWrite(request) ? (request.copies ?? 1) : 1;
+  return copies === 'majority' ? majoritySize(voters) : copies;
 }
 
 export function needsUpgrade(request: RegisterRequest): boolean {

@@ -54,11 +54,13 @@ interface WeakerWriteOptions {
   readonly ttl?: number | string;
   /** How many voters must hold an eventual or causal write before it is acknowledged. Default: 1. */
   readonly copies?: number | 'majority';
+  /** With `copies`: settles for fewer after half of the timeout, or at once if too many voters are away. */
+  readonly degradeTo?: 'eventual';
 }
 
 interface StrongLevelOptions {
   readonly level: 'strong';
-  /** Weaker level to fall back to if no quorum has responded after half of the timeout. */
+  /** Weaker level to fall back to if no quorum has responded after half of the timeout, or if too many voters are away. */
   readonly degradeTo?: WeakerLevel;
 }
 
@@ -67,7 +69,7 @@ export type RegisterReadOptions = RequestOptions &
 
 export type RegisterWriteOptions = RequestOptions &
   (
-    | (WeakerLevelOptions & WeakerWriteOptions & { readonly degradeTo?: never; readonly tag?: never })
+    | (WeakerLevelOptions & WeakerWriteOptions & { readonly tag?: never })
     | (StrongLevelOptions & { readonly tag?: never })
     /** To retry a write whose outcome was unknown, pass its `tag`. */
     | { readonly level: 'strong'; readonly degradeTo?: never; readonly tag?: string }
@@ -344,7 +346,11 @@ function parseSiblingOptions<RequestedLevel extends WeakerLevel>(
 ): SiblingRequestOptions & { level: RequestedLevel } {
   const requestOptions = parseRequestOptions({ ...options, ...(level === undefined ? {} : { level }) });
   if (requestOptions.level === 'strong') throw new RegisterError('SiblingsOnly', 'notApplied');
-  return { ...requestOptions, level: requestOptions.level as RequestedLevel, degradeTo: null };
+  return {
+    ...requestOptions,
+    level: requestOptions.level as RequestedLevel,
+    degradeTo: requestOptions.degradeTo as 'eventual' | null,
+  };
 }
 
 /**
@@ -357,16 +363,16 @@ function parseRequestOptions({
   timeoutMs,
   maxWaitMs,
   token,
-}: RegisterReadOptions): RegisterRequestOptions {
+  copies,
+}: RequestOptions & Pick<WeakerWriteOptions, 'copies'> & { level?: Level; degradeTo?: Level }): RegisterRequestOptions {
   for (const each of [level, degradeTo ?? level]) {
     if (!LEVELS.includes(each))
       throw invalidRequest(`level must be one of ${LEVELS.join(', ')}, not ${argumentChecks.describeArgument(each)}`);
   }
   if (timeoutMs === Number.POSITIVE_INFINITY)
     throw invalidRequest('timeoutMs is Infinity, and must be finite, such as 5000');
-  if (degradeTo !== undefined && (level !== 'strong' || (degradeTo as Level) === 'strong')) {
-    throw invalidRequest('degradeTo must be a weaker level, and requires level strong');
-  }
+  if (degradeTo === 'strong' || (degradeTo !== undefined && level !== 'strong' && copies === undefined))
+    throw invalidRequest('degradeTo must be a weaker level, and needs level strong or copies');
   return {
     level,
     degradeTo: degradeTo ?? null,
@@ -379,7 +385,7 @@ function parseRequestOptions({
 function parseWriteOptions({
   ttl,
   copies,
-}: RequestOptions & WeakerWriteOptions): Pick<WeakerWriteOptions, 'copies'> & { ttlMs?: number } {
+}: RequestOptions & Omit<WeakerWriteOptions, 'degradeTo'>): Pick<WeakerWriteOptions, 'copies'> & { ttlMs?: number } {
   const ttlMs = typeof ttl === 'string' ? Math.ceil(toMs(ttl)) : ttl;
   if (Number.isNaN(ttlMs))
     throw invalidRequest(`ttl is ${argumentChecks.describeArgument(ttl)}. Use milliseconds or a string such as "30s"`);

@@ -175,12 +175,19 @@ function levelFromWire(wireLevel: number): Level | undefined {
   return LEVELS[wireLevel];
 }
 
-function resultMetadataToWire({ level, reached, stalenessMs, token }: Omit<RegisterWriteResult, 'tag'>): Served {
+function resultMetadataToWire({
+  level,
+  reached,
+  stalenessMs,
+  token,
+  isDegraded,
+}: Omit<RegisterWriteResult, 'tag'>): Served {
   return {
     level: LEVELS.indexOf(level) as WireLevel,
     reached: reached.map(BigInt),
     stalenessMs: stalenessMs === null ? undefined : BigInt(stalenessMs),
     token: token ?? undefined,
+    isDegraded: isDegraded === true,
   };
 }
 
@@ -210,6 +217,9 @@ function statusToWire(registers: RegistersClient, store: Store): StatusResponse 
     liveBytes: BigInt(rest.liveBytes),
     tombstones: BigInt(rest.tombstones),
     wallMs: BigInt(Date.now()),
+    isInMinority: registers.isInMinority(),
+    clock: rest.clock,
+    isLogSuspect: rest.isLogSuspect,
   };
 }
 
