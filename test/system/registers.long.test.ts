@@ -128,7 +128,9 @@ describe('store.registers', () => {
     for (const proxy of proxies) proxy.blackhole();
     network.cut('m1');
     // Without a leader, the member does not tell the client the real addresses.
-    await expect.poll(() => members[0].registers.isInMinority() && !members[0].leader(), { timeout: 30_000 }).toBe(true);
+    await expect
+      .poll(() => members[0].registers.isInMinority() && !members[0].leader(), { timeout: 30_000 })
+      .toBe(true);
     const registers = await open([urls[0], ...proxies.map(({ address }) => address)], { requireLeader: false });
     // Waiting for any part of this timeout would outlast the test.
     const options = { degradeTo: 'eventual', timeout: '12h' };
@@ -249,6 +251,35 @@ describe('store.registers', () => {
       await expect(textOf(registers, 'k')).rejects.toThrow('This cluster has no registers');
     });
   });
+});
+
+test('the command lists and deletes registers of both kinds, and reads show the time that is left', async () => {
+  const { clientUrl } = await startOne();
+  const registers = await open([clientUrl]);
+  const run = (...args) => polder(...args, '--endpoints', clientUrl);
+  await Promise.all(Array.from({ length: 1_100 }, (_, i) => registers.write(`many/${i}`, 'v', PATIENT)));
+  await registers.write('a', 'two\nlines', { ttl: '30m', ...PATIENT });
+  await registers.write('b', Uint8Array.of(255, 0), PATIENT);
+  await registers.update('carts/a', () => 'milk', { ttl: '3d', ...PATIENT });
+  expect((await registers.read('a')).entry.ttlMs).toBeGreaterThan(1_500_000);
+  expect((await registers.read('b')).entry.ttlMs).toBeNull();
+  expect((await registers.siblings('carts/a')).siblings[0].ttlMs).toBeGreaterThan(1_500_000);
+  const status = await registers.status();
+  expect([status.records, Object.values(status.vector), status.clock]).toEqual([1_103, [1_103], 'trusted']);
+
+  expect((await run('read', 'shop/a')).stderr).toMatch(/Expires in \d\d min/);
+  expect(JSON.parse((await run('registers', 'list', 'shop/many/', '--json')).stdout).entries).toHaveLength(1_100);
+  expect((await run('registers', 'delete', 'shop/many/', '--prefix')).stdout).toBe('1100\n');
+  expect((await run('registers', 'list')).stdout.split('\n').map((line) => line.split(/ {2,}/))).toEqual([
+    ['KEY', 'EXPIRES', 'VALUE'],
+    ['shop/a', expect.stringMatching(/in \d\d min/), 'two\\nlines'],
+    ['shop/b', 'never', '(2 bytes)'],
+    ['shop/carts/a', 'in 3 d', 'milk'],
+    [''],
+  ]);
+  expect((await run('del', 'shop/carts/a')).stderr).toContain('polder registers delete shop/carts/a');
+  for (const deleted of [1, 0])
+    expect(JSON.parse((await run('registers', 'delete', 'shop/carts/a', '--json')).stdout)).toEqual({ deleted });
 });
 
 test('HTTP rejects the fields that it would otherwise ignore or misread', async () => {

@@ -39,7 +39,7 @@ export interface RequestRejection {
   readonly message: string;
 }
 
-export type RegisterOperation = 'read' | 'write' | 'siblings';
+export type RegisterOperation = 'read' | 'write' | 'siblings' | 'delete' | 'range';
 
 export interface RegisterResponse {
   /** The consistency level at which the request was served. */
@@ -55,8 +55,14 @@ export interface RegisterResponse {
   readonly token?: string;
   readonly value?: string | null;
   readonly valueBase64?: string;
+  /** The time until the value expires. Absent if it never does. */
+  readonly ttlMs?: number;
   /** The concurrent values of a multi-value register, newest first. */
-  readonly siblings?: readonly Pick<RegisterResponse, 'value' | 'valueBase64'>[];
+  readonly siblings?: readonly Pick<RegisterResponse, 'value' | 'valueBase64' | 'ttlMs'>[];
+  /** One page of a range. */
+  readonly entries?: readonly (Pick<RegisterResponse, 'value' | 'valueBase64' | 'ttlMs' | 'tag'> & { key: string })[];
+  /** Where the next page begins. Absent on the last page. */
+  readonly cursor?: string;
   /** The causal context of a siblings read. Pass it to the write that replaces those siblings. */
   readonly context?: string;
   /** Whether the key-value store has a key with the same name. Present only if the register does not exist. */

@@ -74,7 +74,11 @@ export async function get(
 async function notFoundMessage(cluster: LocatedCluster, key: string, revision: number): Promise<string> {
   if (revision > 0) return `Key "${key}" not found at revision ${revision}.`;
   if (!(await isRegister(await rankMemberUrls(cluster), key))) return `Key "${key}" not found.`;
-  return `Key "${key}" is not in the key-value store. A register has that name: polder read ${shellQuote(key)}`;
+  return describeRegister(key, 'read');
+}
+
+function describeRegister(key: string, command: string): string {
+  return `Key "${key}" is not in the key-value store. A register has that name: polder ${command} ${shellQuote(key)}`;
 }
 
 export async function put(
@@ -100,6 +104,9 @@ export async function del(
   const result = await callCluster(cluster, 'write', 'deleteRange', range, options);
   const deleted = Number(result.deleted);
   terminal.data(options.json ? JSON.stringify({ ...headerJson(result.header), deleted }) : String(deleted));
+  const isOneKey = end === undefined && options.prefix !== true;
+  if (deleted === 0 && isOneKey && !options.json && (await isRegister(await rankMemberUrls(cluster), key)))
+    terminal.progress(describeRegister(key, 'registers delete'));
 }
 
 export interface TxnOptions extends KvOptions {

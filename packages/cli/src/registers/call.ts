@@ -28,7 +28,7 @@ export async function callRegisters(
       lastError = cause.message;
       if (cause.outcome === 'notApplied') continue;
       const text = `${name} does not answer (${lastError}).`;
-      if (operation !== 'write') throw new CommandError(ExitCode.failure, text, { cause });
+      if (operation !== 'write' && operation !== 'delete') throw new CommandError(ExitCode.failure, text, { cause });
       const advice = 'The write may have been applied, or may be applied later. Read the register before retrying.';
       throw new CommandError(ExitCode.unknown, `${text} ${advice}`, { cause });
     }
@@ -37,6 +37,7 @@ export async function callRegisters(
     throw new CommandError(
       outcome === 'unknown' ? ExitCode.unknown : ExitCode.failure,
       `${name}: ${code}: ${message.replaceAll('degradeTo', '--degrade-to')}`,
+      { cause: reply.refusal },
     );
   }
   throw await unreachableError(cluster, lastError);
@@ -49,10 +50,13 @@ export async function callRegisters(
 export async function isRegister([url]: readonly string[], key: string): Promise<boolean> {
   if (url === undefined || key === '') return false;
   try {
-    const reply = await createMemberClient(url).sendRegisterRequest('read', { key }, HINT_TIMEOUT_MS);
-    if (reply.type === 'refused') return false;
-    const { value, valueBase64 } = reply.answer;
-    return typeof value === 'string' || valueBase64 !== undefined;
+    // Unlike a read, a range also finds siblings.
+    const reply = await createMemberClient(url).sendRegisterRequest(
+      'range',
+      { prefix: key, limit: 1 },
+      HINT_TIMEOUT_MS,
+    );
+    return reply.type === 'answered' && reply.answer.entries?.[0]?.key === key;
   } catch {
     return false; // The server may be etcd, which has no registers.
   }

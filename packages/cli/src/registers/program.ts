@@ -1,6 +1,6 @@
-/** `polder read`, `write` and `registers status`. Registers are separate from the store that `get` and `put` use. */
+/** `polder read`, `write` and `registers`. Registers are separate from the store that `get` and `put` use. */
 import { existsSync, writeFileSync } from 'node:fs';
-import type { RegisterOperation, RegisterResponse } from '@polder/client/polder';
+import type { RegisterResponse } from '@polder/client/polder';
 import { parseDuration } from '@polder/resilience/duration';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
@@ -15,6 +15,7 @@ import { integerParser } from '../integer-flag.ts';
 import { polderCommand, shellQuote } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { callRegisters } from './call.ts';
+import { deleteKey, deletePrefix, type Entries, formatEntries, formatTimeLeft, listPages, type Send } from './keys.ts';
 import { fetchRegistersRows, formatRegistersTable, listProblems } from './status.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'];
@@ -40,7 +41,8 @@ export function addRegisterCommands(program: Command, terminal: Terminal): void 
     .option('--siblings', 'read all concurrent values of a key with siblings enabled, latest first')
     .option('--context-file <file>', 'with --siblings: save the context here, for a write that replaces these values')
     .action(async (key: string, options: RegisterOptions) => {
-      const response = await sendRequest(options.siblings ? 'siblings' : 'read', { key }, options);
+      const send = await createSender(options);
+      const response = await send(options.siblings ? 'siblings' : 'read', { key });
       const { siblings, context } = response;
       if (options.contextFile !== undefined && context !== undefined)
         writeFileSync(options.contextFile, `${context}\n`);
@@ -67,11 +69,42 @@ export function addRegisterCommands(program: Command, terminal: Terminal): void 
     )
     .action(async (key: string, value: string, options: RegisterOptions) => {
       const { tag, ttl: ttlMs, copies } = options;
-      const response = await sendRequest('write', { key, value, tag, ttlMs, copies, ...readContext(options) }, options);
+      const send = await createSender(options);
+      const response = await send('write', { key, value, tag, ttlMs, copies, ...readContext(options) });
       terminal.data(options.json ? JSON.stringify(response) : 'OK');
       if (!options.json) terminal.progress(describeResponse(response));
     });
-  const registers = program.command('registers').description('inspect the registers');
+  const registers = program.command('registers').description('inspect, list and delete the registers');
+  addReadOrWriteCommand(registers, 'list [prefix]')
+    .description('list the registers, with the time that each has left')
+    .option('--prefix <prefix>', 'list only the keys with this prefix, like the argument')
+    .action(async (prefix: string | undefined, options: RegisterOptions & { prefix?: string }) => {
+      if (prefix !== undefined && options.prefix !== undefined)
+        throw new CommandError(ExitCode.usage, 'Give the prefix once: as the argument, or with --prefix.');
+      const entries: Entries[number][] = [];
+      for await (const page of listPages(await createSender(options), prefix ?? options.prefix ?? ''))
+        entries.push(...page);
+      if (options.json) terminal.data(JSON.stringify({ entries }));
+      else if (entries.length > 0) terminal.data(formatEntries(entries));
+      else terminal.progress('There are no such registers.');
+    });
+  withExitCodes(addReadOrWriteCommand(registers, 'delete <key>'), WRITE_EXIT_CODES)
+    .description('delete a register, and print how many were deleted')
+    .option('--prefix', 'delete all registers whose key begins with <key>')
+    .option('--copies <n>', 'wait until this many members, or a "majority", hold each deletion', parseCopies)
+    .action(async (key: string, options: RegisterOptions & { prefix?: boolean }) => {
+      const { copies } = options;
+      const send = await createSender(options);
+      let deleted = 0;
+      try {
+        if (options.prefix) await deletePrefix(send, key, { copies }, () => deleted++);
+        else deleted = Number(await deleteKey(send, key, { copies }));
+      } catch (error) {
+        if (deleted > 0) terminal.progress(`${deleted} registers were deleted before this failure.`);
+        throw error;
+      }
+      terminal.data(options.json ? JSON.stringify({ deleted }) : String(deleted));
+    });
   clusterCommand(registers, 'status')
     .description('show the state of the registers on each member, and how many writes it is behind')
     .option('--json', 'print JSON')
@@ -126,22 +159,18 @@ function readContext({ siblings, contextFile }: RegisterOptions): { context?: st
   };
 }
 
-async function sendRequest(
-  operation: RegisterOperation,
-  request: object,
-  options: RegisterOptions,
-): Promise<RegisterResponse> {
-  const { level, degradeTo, tokenFile, timeoutMs } = options;
-  const session = tokenFile === undefined ? {} : { token: existsSync(tokenFile) ? readTextFile(tokenFile).trim() : '' };
-  const consistency = { level, ...(degradeTo === undefined ? {} : { degradeTo }), ...session };
-  const response = await callRegisters(
-    await locateTarget(options),
-    operation,
-    { ...request, ...consistency },
-    timeoutMs,
-  );
-  if (tokenFile !== undefined && response.token !== undefined) writeFileSync(tokenFile, `${response.token}\n`);
-  return response;
+async function createSender(options: RegisterOptions): Promise<Send> {
+  const { level, degradeTo, copies, tokenFile, timeoutMs } = options;
+  const cluster = await locateTarget(options);
+  return async (operation, request) => {
+    const session =
+      tokenFile === undefined ? {} : { token: existsSync(tokenFile) ? readTextFile(tokenFile).trim() : '' };
+    // The reads of a deletion have no copies to settle for.
+    const fallback = copies === undefined || 'copies' in request ? { degradeTo } : {};
+    const response = await callRegisters(cluster, operation, { ...request, level, ...fallback, ...session }, timeoutMs);
+    if (tokenFile !== undefined && response.token !== undefined) writeFileSync(tokenFile, `${response.token}\n`);
+    return response;
+  };
 }
 
 /** Locates the cluster. With --member, the result contains only that member. */
@@ -154,8 +183,10 @@ async function locateTarget({ member, ...flags }: RegisterOptions): Promise<Loca
   throw new CommandError(ExitCode.usage, `There is no member "${member}". The members are ${names}.`);
 }
 
-function describeResponse({ level, reached, stalenessMs, isDegraded }: RegisterResponse): string {
+function describeResponse({ level, reached, stalenessMs, isDegraded, ttlMs, siblings = [] }: RegisterResponse): string {
+  const ttls = [ttlMs, ...siblings.map((each) => each.ttlMs)].filter((each) => each !== undefined);
+  const expiry = ttls.length === 0 ? '' : ` Expires ${ttls.map(formatTimeLeft).join(', ')}.`;
   const staleness = stalenessMs === null ? 'unknown' : `${stalenessMs} ms`;
   const members = `${reached.length === 1 ? 'member' : 'members'} ${reached.join(', ')}`;
-  return `Served at level ${level} by ${members}${isDegraded ? ' (degraded)' : ''}; staleness ${staleness}.`;
+  return `Served at level ${level} by ${members}${isDegraded ? ' (degraded)' : ''}; staleness ${staleness}.${expiry}`;
 }

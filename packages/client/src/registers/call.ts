@@ -91,6 +91,8 @@ export class RegisterCall {
   acceptsMinority = false;
   /** Whether a member has rejected `degradeTo` beside `copies`, so that the next attempts must do without. */
   hasMetOldMember = false;
+  /** The address of the last attempt, or null for a member in this process. */
+  address: string | null = null;
   readonly #members: MemberSource;
   readonly #environment: CallEnvironment;
   readonly #signal: AbortSignal | undefined;
@@ -119,6 +121,7 @@ export class RegisterCall {
         next = null;
         this.#throwIfOver();
         trace?.onAttempt(connection.endpoint);
+        this.address = connection.endpoint?.address ?? null;
         const terms = {
           timeoutMs: Math.ceil(this.#timeoutMs * plan.attemptShare),
           avoidMinority: plan.prefersMajority && !this.acceptsMinority,

@@ -8,7 +8,7 @@ type Loader = () => Promise<RegisterOperations>;
 export function createRegisters(createOperations: Loader): { readonly registers: Registers; readonly load: Loader } {
   let operations: Promise<RegisterOperations> | undefined;
   const load: Loader = () => (operations ??= createOperations());
-  const bind = (session: Session): Omit<Registers, 'session'> => ({
+  const bind = (session: Session): Omit<Registers, 'session' | 'status'> => ({
     read: async (...input) => (await load()).read(session, ...input),
     async write(key, value, options) {
       // The caller may reuse its buffer before an attempt has encoded it.
@@ -27,6 +27,7 @@ export function createRegisters(createOperations: Loader): { readonly registers:
   });
   const registers: Registers = {
     ...bind(null),
+    status: async (options) => (await load()).status(options),
     session(token) {
       const session = { token: token ?? '' };
       return Object.assign(session, bind(session));

@@ -9,10 +9,12 @@ import { LinkedController } from '../support/linked-controller.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
 import { type CallPlan, isTransient, RegisterCall, toCallTimeoutMs } from './call.ts';
 import type { CallEnvironment, MemberSource } from './member-source.ts';
+import { fetchStatus } from './status.ts';
 import { mergeTokens } from './token.ts';
 import type {
   ConsistencyLevel,
   RegisterEntry,
+  RegisterListOptions,
   RegisterReadOptions,
   RegisterResult,
   Registers,
@@ -66,14 +68,14 @@ export class RegisterOperations {
 
   async read(session: Session, key: string, options: RegisterReadOptions = {}): ReturnType<Registers['read']> {
     checkOptions('read', options, ['signal', 'timeout'], READ_VALIDATORS);
-    const [{ value, tag = '' }, result] = await this.#readKey(session, 'Read', wire.ReadResponse, key, options);
-    return { ...result, entry: value === undefined ? null : toEntry(key, value, tag) };
+    const [{ value, tag = '', ttlMs }, result] = await this.#readKey(session, 'Read', wire.ReadResponse, key, options);
+    return { ...result, entry: value === undefined ? null : toEntry(key, { value, tag, ttlMs }) };
   }
 
   async siblings(session: Session, key: string, options: RegisterReadOptions = {}): ReturnType<Registers['siblings']> {
     checkOptions('siblings', options, ['signal', 'timeout'], READ_VALIDATORS);
     const [{ siblings }, result] = await this.#readKey(session, 'Siblings', wire.SiblingsResponse, key, options);
-    return { ...result, siblings: siblings.map(({ value, tag }) => toEntry(key, value, tag)) };
+    return { ...result, siblings: siblings.map((each) => toEntry(key, each)) };
   }
 
   write(session: Session, key: string, value: Bytes, options: RegisterWriteOptions = {}): Promise<RegisterResult> {
@@ -100,12 +102,17 @@ export class RegisterOperations {
       if (previous !== undefined) await this.#waitAtMost(previous, options);
       const reading = { ...options, degradeTo: undefined };
       const [{ siblings, context }] = await this.#readKey(ownSession, 'Siblings', wire.SiblingsResponse, key, reading);
-      const merged = await merge(siblings.map(({ value, tag }) => toEntry(key, value, tag)));
+      const merged = await merge(siblings.map((each) => toEntry(key, each)));
       return await this.#write(ownSession, key, merged === null ? null : toValue(merged), options, context);
     } finally {
       if (this.#updates.get(key) === ended) this.#updates.delete(key);
       end();
     }
+  }
+
+  status(options: RequestOptions = {}): ReturnType<Registers['status']> {
+    checkOptions('status', options, ['signal', 'timeout']);
+    return fetchStatus(new RegisterCall(this.#members, this.#environment, options));
   }
 
   /** Updates of one key take turns only to keep its siblings few, so one may go ahead after its timeout. */
@@ -121,25 +128,26 @@ export class RegisterOperations {
   async *entries(
     session: Session,
     span: Span,
-    options: RegisterReadOptions = {},
+    options: RegisterListOptions = {},
     onMinority?: () => void,
   ): AsyncGenerator<RegisterEntry> {
     if (typeof span !== 'object')
       throw argumentTypeError('The span', span, 'an object', "entries({ prefix: 'flags/' })");
     checkOptions('the span of registers', span, ['prefix']);
-    checkOptions('entries', options, ['signal', 'timeout'], READ_VALIDATORS);
+    checkOptions('entries', options, ['signal', 'timeout'], { ...READ_VALIDATORS, onPage: checkFunction });
     const prefix = this.#withPrefix(span.prefix);
     const ownSession = sessionFor(session, options);
     const request: Omit<wire.RangeRequest, 'terms'> = { prefix, limit: 0, cursor: '' };
     while (request.cursor !== undefined) {
-      const [page] = await this.#send(
+      const [page, result] = await this.#send(
         ownSession,
         { method: 'RangePage', type: 'read', onMinority },
         wire.RangeResponse,
         options,
         (terms) => wire.RangeRequest.encode({ ...request, terms }).finish(),
       );
-      for (const { key, value, tag } of page.entries) yield toEntry(key.slice(this.#prefix.length), value, tag);
+      options.onPage?.(result);
+      for (const entry of page.entries) yield toEntry(entry.key.slice(this.#prefix.length), entry);
       request.cursor = page.cursor;
     }
   }
@@ -298,8 +306,8 @@ function copiesToWire(copies: RegisterWriteOptions['copies']): wire.Copies | und
   return copies === 'majority' ? { count: 0, majority: true } : { count: copies, majority: false };
 }
 
-function toEntry(key: string, value: Uint8Array, tag: string): RegisterEntry {
-  return Object.assign(new DecodedValue(key, value), { tag });
+function toEntry(key: string, { value, tag, ttlMs }: wire.SiblingsResponse_Sibling): RegisterEntry {
+  return Object.assign(new DecodedValue(key, value), { tag, ttlMs: ttlMs === undefined ? null : Number(ttlMs) });
 }
 
 function toResult(served: wire.Served, requested: ConsistencyLevel, hasFewerCopies: boolean): RegisterResult {

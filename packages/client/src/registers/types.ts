@@ -22,6 +22,8 @@ export interface RegisterWriteOptions extends RegisterReadOptions {
 export interface RegisterEntry extends Pick<Entry, 'key' | 'bytes' | 'text' | 'json'> {
   /** Identifies the write that stored the value. */
   readonly tag: string;
+  /** The time that was left at the read, or null if the value never expires. Members of 0.4.0 do not report it. */
+  readonly ttlMs: number | null;
 }
 
 /** How a request was served. */
@@ -35,6 +37,30 @@ export interface RegisterResult {
   readonly stalenessMs: number | null;
   /** Continues the session with `session(token)`. Null unless the request was causal or part of a session. */
   readonly token: string | null;
+}
+
+export interface RegisterListOptions extends RegisterReadOptions {
+  /** Called before the entries of each page, with how it was served. */
+  readonly onPage?: ((result: RegisterResult) => void) | undefined;
+}
+
+/** The state of the registers at one member. */
+export interface RegisterMemberStatus {
+  /** The member's client address, or null for a member in this process. */
+  readonly address: string | null;
+  /** `joining` means that the member does not count in majorities yet. */
+  readonly state: string;
+  /** The number of keys, including tombstones. */
+  readonly records: number;
+  readonly tombstones: number;
+  readonly liveBytes: number;
+  /** How many writes the member has from each origin, which is `member#directory`. */
+  readonly vector: Readonly<Record<string, number>>;
+  readonly stalenessMs: number | null;
+  /** A peer is `away` if it has not answered for three seconds. */
+  readonly peers: readonly { readonly name: string; readonly id: number; readonly away: boolean }[];
+  readonly isInMinority: boolean;
+  readonly clock: 'trusted' | 'ahead' | 'behind';
 }
 
 /** The leaderless store of a Polder cluster (docs/guides/registers.md). All methods fail with a `ClientError`. */
@@ -59,7 +85,7 @@ export interface Registers {
     options?: RegisterWriteOptions,
   ): Promise<RegisterResult>;
   /** Yields the values under a prefix in key order, one entry for each sibling. The timeout applies to each page. */
-  entries(span: { readonly prefix: string }, options?: RegisterReadOptions): AsyncIterable<RegisterEntry>;
+  entries(span: { readonly prefix: string }, options?: RegisterListOptions): AsyncIterable<RegisterEntry>;
   /**
    * Reads a prefix every second, causally by default, and yields its entries at first and whenever they have changed.
    * `isOld` marks entries from a member that is cut off from the majority, and the last entries while no member
@@ -69,12 +95,14 @@ export interface Registers {
     span: { readonly prefix: string },
     options?: RegisterReadOptions,
   ): AsyncIterable<ReadonlyMap<string, RegisterEntry> & { readonly isOld: boolean }>;
+  /** Returns the state of the member that this client uses. */
+  status(options?: RequestOptions): Promise<RegisterMemberStatus>;
   /** Continues the session that `token` comes from, or begins one. It sends nothing, and needs no closing. */
   session(token?: string | null): RegisterSession;
 }
 
 /** Calls that see their own earlier writes and reads, at whichever member serves them. */
-export interface RegisterSession extends Omit<Registers, 'session'> {
+export interface RegisterSession extends Omit<Registers, 'session' | 'status'> {
   /** Everything that the session has seen so far. It is URL-safe, so it fits in a cookie. */
   readonly token: string;
 }

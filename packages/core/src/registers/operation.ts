@@ -1,5 +1,18 @@
 /** The coordinator's state for a request in flight, and the counting of its quorum replies. */
-import { bool, bytes, list, oneOf, orNull, record, string, varint, varintOr } from '../consensus/codecs.ts';
+import {
+  bool,
+  bytes,
+  convertingCodec,
+  json,
+  list,
+  oneOf,
+  orNull,
+  pair,
+  record,
+  string,
+  varint,
+  varintOr,
+} from '../consensus/codecs.ts';
 import { addToContext, CAUSAL_CONTEXT, type CausalContext } from './causal-context.ts';
 import { KEY_PAGE, type KeyPage } from './message.ts';
 import type { RegistersContext } from './registers-context.ts';
@@ -102,10 +115,16 @@ const REPLY = record<Reply>({
   page: orNull(KEY_PAGE),
 });
 
+const ENTRY = convertingCodec<RegisterEntry, [Omit<RegisterEntry, 'value'>, Uint8Array]>(
+  pair(json(), bytes),
+  ({ value, ...entry }) => [entry, value],
+  ([entry, value]) => ({ ...entry, value }),
+);
+
 const RANGE_SCAN = record<RangeScan>({
   afterKey: orNull(string),
   pageEndKey: orNull(string),
-  entries: list(record<RegisterEntry>({ key: string, tag: TAG, value: bytes })),
+  entries: list(ENTRY),
   pendingReads: varint,
   participants: list(varint),
 });

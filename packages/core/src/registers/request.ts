@@ -104,7 +104,12 @@ export interface RegisterResponseMetadata {
   readonly token: Uint8Array | null;
 }
 
-export interface RegisterEntry {
+interface TimeLeft {
+  /** The time until the value expires, by the coordinator's clock. Absent if it never does. */
+  readonly ttlMs?: number;
+}
+
+export interface RegisterEntry extends TimeLeft {
   readonly key: string;
   readonly tag: Tag;
   readonly value: Uint8Array;
@@ -155,11 +160,12 @@ export type RegisterOutcome =
   /**
    * `value` is null if the key does not exist. `tag` identifies the version that was read, which may be a tombstone.
    */
-  | (RegisterResponseMetadata & { readonly type: 'read'; readonly tag: Tag | null; readonly value: Uint8Array | null })
+  | (RegisterResponseMetadata &
+      TimeLeft & { readonly type: 'read'; readonly tag: Tag | null; readonly value: Uint8Array | null })
   /** All concurrent values, latest first. A write with this `context` replaces them. */
   | (RegisterResponseMetadata & {
       readonly type: 'siblings';
-      readonly siblings: readonly Sibling[];
+      readonly siblings: readonly (Sibling & TimeLeft)[];
       readonly context: Uint8Array;
     })
   | (RegisterResponseMetadata & {

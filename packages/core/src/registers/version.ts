@@ -82,6 +82,11 @@ export function isExpired({ expiresAtMs }: Version | Sibling, wallMs: number): b
   return expiresAtMs !== undefined && expiresAtMs <= wallMs;
 }
 
+/** Returns the time that an expiring value has left. Expired siblings stay readable, and have 0. */
+export function timeLeft({ expiresAtMs }: Version | Sibling, wallMs: number): { readonly ttlMs?: number } {
+  return expiresAtMs === undefined ? {} : { ttlMs: Math.max(0, Math.ceil(expiresAtMs - wallMs)) };
+}
+
 /** Returns the approximate size of a version in a message or in the log. */
 export function sizeOfVersion({ key, value, dependencies, siblings }: Version): number {
   let sizeBytes = VERSION_OVERHEAD_BYTES + key.length + (value?.length ?? 0) + dependencies.size * DEPENDENCY_BYTES;

@@ -87,7 +87,12 @@ export interface RegisterWriteResult extends RegisterResponseMetadata {
   readonly tag: string;
 }
 
-export interface RegisterReadResult extends RegisterResponseMetadata {
+interface TimeLeft {
+  /** The time until the value expires. Absent if it never does. */
+  readonly ttlMs?: number;
+}
+
+export interface RegisterReadResult extends RegisterResponseMetadata, TimeLeft {
   /** The value, or null if the key does not exist. */
   readonly value: Uint8Array | null;
   /** Tag of the version or of the tombstone, or null if nothing is known about the key. */
@@ -97,7 +102,7 @@ export interface RegisterReadResult extends RegisterResponseMetadata {
 /** The concurrent values of a key: those that no later write has superseded. */
 export interface RegisterSiblings extends RegisterResponseMetadata {
   /** The values, newest first. */
-  readonly siblings: readonly { readonly value: Uint8Array; readonly tag: string }[];
+  readonly siblings: readonly (TimeLeft & { readonly value: Uint8Array; readonly tag: string })[];
   /** Pass this to a write or deletion that replaces these values. */
   readonly context: Uint8Array;
 }
@@ -117,7 +122,7 @@ export type SiblingWriteOptions = RequestOptions &
   };
 
 export interface RegisterRange extends RegisterResponseMetadata {
-  readonly entries: readonly { readonly key: string; readonly value: Uint8Array; readonly tag: string }[];
+  readonly entries: readonly (TimeLeft & { readonly key: string; readonly value: Uint8Array; readonly tag: string })[];
   /** Whether another page follows. */
   readonly more: boolean;
   /** With `more`: the cursor of the next page, which is valid at every member. */
@@ -198,7 +203,10 @@ export class RegistersClient {
     const response = await this.#send({ type: 'readSiblings', key, ...requestOptions }, options.signal);
     assert(response.type === 'siblings', 'a siblings request gets a siblings response');
     const { type: _, siblings, ...rest } = response;
-    return { ...rest, siblings: siblings.map(({ value, tag }) => ({ value, tag: formatTag(tag) })) };
+    return {
+      ...rest,
+      siblings: siblings.map(({ tag, expiresAtMs: _, ...sibling }) => ({ ...sibling, tag: formatTag(tag) })),
+    };
   }
 
   /**
@@ -238,7 +246,7 @@ export class RegistersClient {
     return {
       ...rest,
       ...(lastKey !== undefined && { cursor: formatCursor(lastKey) }),
-      entries: entries.map(({ key, value, tag }) => ({ key, value, tag: formatTag(tag) })),
+      entries: entries.map(({ tag, ...entry }) => ({ ...entry, tag: formatTag(tag) })),
     };
   }
 

@@ -104,7 +104,7 @@ async function executeRequest(
   const options = { ...parseOptions(fields), signal } as object;
   if (path.endsWith('/range')) {
     const { entries, token, ...rest } = await registers.range(requireString(fields, 'prefix'), options);
-    const items = entries.map(({ key, tag, value }) => ({ key, ...toValueFields(value), tag }));
+    const items = entries.map(({ key, value, ...entry }) => ({ key, ...toValueFields(value), ...entry }));
     return { ...rest, ...toTokenField(token), entries: items };
   }
   const key = requireString(fields, 'key');
@@ -115,7 +115,7 @@ async function executeRequest(
   }
   if (path.endsWith('/siblings')) {
     const { siblings, context, token, ...rest } = await registers.siblings(key, options);
-    const items = siblings.map(({ value, tag }) => ({ ...toValueFields(value), tag }));
+    const items = siblings.map(({ value, ...sibling }) => ({ ...toValueFields(value), ...sibling }));
     return { key, siblings: items, context: base64(context), ...rest, ...toTokenField(token) };
   }
   const { token, ...rest } = await writeOrDelete(path, key, fields, options, registers);

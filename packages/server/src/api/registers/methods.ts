@@ -64,6 +64,7 @@ export function registersMethods(registers: RegistersClient | null, store: Store
         value: value ?? undefined,
         tag: tag ?? undefined,
         isInStore: isInKvStore,
+        ttlMs: ttlToWire(rest),
       };
     }),
     defineMethod(
@@ -97,7 +98,11 @@ export function registersMethods(registers: RegistersClient | null, store: Store
     ),
     defineMethod('Siblings', ReadRequest, SiblingsResponse, async ({ key, terms }, call) => {
       const { siblings, context, ...rest } = await requireCurrent(terms).siblings(key, toOptions(terms, call));
-      return { served: resultMetadataToWire(rest), siblings: [...siblings], context };
+      return {
+        served: resultMetadataToWire(rest),
+        siblings: siblings.map((each) => ({ ...each, ttlMs: ttlToWire(each) })),
+        context,
+      };
     }),
     defineMethod(
       ['Range', 'RangePage'],
@@ -106,7 +111,12 @@ export function registersMethods(registers: RegistersClient | null, store: Store
       async ({ prefix, limit, terms, cursor }, call) => {
         const options = toOptions(terms, call, { limit: limit === 0 ? undefined : limit, cursor });
         const { entries, more, ...rest } = await requireCurrent(terms).range(prefix, options);
-        return { served: resultMetadataToWire(rest), entries: [...entries], more, cursor: rest.cursor };
+        return {
+          served: resultMetadataToWire(rest),
+          entries: entries.map((each) => ({ ...each, ttlMs: ttlToWire(each) })),
+          more,
+          cursor: rest.cursor,
+        };
       },
     ),
     defineMethod('Status', StatusRequest, StatusResponse, async () => statusToWire(requireRegisters(), store)),
@@ -132,6 +142,10 @@ function defineMethod<Request, Response>(
         withGrpcErrors(() => handler(request, { signal, timeoutMs })),
       ),
     );
+}
+
+function ttlToWire({ ttlMs }: { readonly ttlMs?: number }): bigint | undefined {
+  return ttlMs === undefined ? undefined : BigInt(ttlMs);
 }
 
 function copiesFromWire(copies: Copies | undefined): number | 'majority' | undefined {
