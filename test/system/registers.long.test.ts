@@ -1,6 +1,8 @@
 /** Uses the registers through the client, HTTP and the command, on members with real sockets. */
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect } from '@polder/client';
@@ -123,15 +125,15 @@ describe('store.registers', () => {
 
   test('degrades without waiting for members that it cannot reach, and returns to the majority', async () => {
     const { urls, network, members } = await startThree();
-    const proxies = await Promise.all(urls.slice(1).map((url) => FaultyProxy.start(Number(new URL(url).port))));
-    onTestFinished(() => Promise.all(proxies.map((proxy) => proxy.close())));
-    for (const proxy of proxies) proxy.blackhole();
+    const silent = createServer((socket) => socket.on('error', () => {}).unref()).listen(0, '127.0.0.1');
+    onTestFinished(() => void silent.close());
+    await once(silent, 'listening');
     network.cut('m1');
     // Without a leader, the member does not tell the client the real addresses.
     await expect
       .poll(() => members[0].registers.isInMinority() && !members[0].leader(), { timeout: 30_000 })
       .toBe(true);
-    const registers = await open([urls[0], ...proxies.map(({ address }) => address)], { requireLeader: false });
+    const registers = await open([urls[0], `127.0.0.1:${silent.address().port}`], { requireLeader: false });
     // Waiting for any part of this timeout would outlast the test.
     const options = { degradeTo: 'eventual', timeout: '12h' };
     const sendAll = async () =>
@@ -272,7 +274,7 @@ test('the command lists and deletes registers of both kinds, and reads show the 
   expect((await run('registers', 'delete', 'shop/many/', '--prefix')).stdout).toBe('1100\n');
   expect((await run('registers', 'list')).stdout.split('\n').map((line) => line.split(/ {2,}/))).toEqual([
     ['KEY', 'EXPIRES', 'VALUE'],
-    ['shop/a', expect.stringMatching(/in \d\d min/), 'two\\nlines'],
+    ['shop/a', expect.stringMatching(/in \d\d min/), 'two\\u000alines'],
     ['shop/b', 'never', '(2 bytes)'],
     ['shop/carts/a', 'in 3 d', 'milk'],
     [''],
