@@ -1,8 +1,8 @@
 /** A shop whose sessions and carts live in the registers. The members need a `siblings` bucket for `carts/`. */
 import type { RegisterEntry, Registers } from '@polder/client';
+import { RegisterStore } from '@polder/client/express-session';
 import express, { type Express } from 'express';
 import session from 'express-session';
-import { RegisterStore } from './session-store.ts';
 
 declare module 'express-session' {
   interface SessionData {
@@ -33,9 +33,16 @@ export function createShop(registers: Registers, secret: string): Express {
   const app = express();
   app.use(session({ store: new RegisterStore(registers), secret, resave: false, saveUninitialized: false }));
   // A real shop checks a password here.
-  app.post('/login/:user', (request, response) => {
-    request.session.user = request.params.user;
-    response.end();
+  app.post('/login/:user', (request, response, next) => {
+    // A new ID, so that a cookie from before the login is worthless.
+    request.session.regenerate((error) => {
+      if (error) return next(error);
+      request.session.user = request.params.user;
+      response.end();
+    });
+  });
+  app.post('/logout', (request, response, next) => {
+    request.session.destroy((error) => (error ? next(error) : response.end()));
   });
   app.use((request, response, next) => (request.session.user === undefined ? response.sendStatus(401) : next()));
   app.get('/cart', async (request, response) => {

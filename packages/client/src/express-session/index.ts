@@ -1,0 +1,144 @@
+/** `@polder/client/express-session`: a store for express-session on the registers (docs/guides/sessions.md). */
+import expressSession, { type SessionData, type Store } from 'express-session';
+import type { Registers } from '../registers/types.ts';
+import type { Duration } from '../store/types.ts';
+import { toMilliseconds } from '../support/duration.ts';
+import { argumentTypeError, misuseError } from '../support/error.ts';
+import { checkFunction, checkOptions, requireType } from '../support/options.ts';
+import { type Origin, SessionCall, type SessionOperation, type SessionSettings } from './sessions.ts';
+
+export interface RegisterStoreOptions {
+  /** The prefix of the store's keys. Default: `sess:`. */
+  readonly prefix?: string | undefined;
+  /** How long a session lasts without a request if its cookie has no `maxAge`, in seconds. A function overrides the cookie. Default: a day. */
+  readonly ttl?: number | ((session: SessionData) => number) | undefined;
+  /** Whether only saves extend a session. Default: false. */
+  readonly disableTouch?: boolean | undefined;
+  /** Every session ends this long after its first save, and a logout is remembered for as long. Default: 30 days. */
+  readonly maxLifetime?: Duration | undefined;
+  /** The time limit of each request to the registers. Default: 5 s. */
+  readonly timeout?: Duration | undefined;
+  /** Called after each operation that was served without a majority. */
+  readonly onDegraded?: ((operation: SessionOperation) => void) | undefined;
+}
+
+type Callback<Value = void> = (error: unknown, value?: Value) => void;
+
+const DEFAULT_TTL_SECONDS = 86_400;
+const VALIDATORS = {
+  ttl: (value: unknown, name: string) => void (typeof value === 'function' || secondsToMs(value, name)),
+  disableTouch: requireType('boolean'),
+  maxLifetime: (value: unknown, name: string) => void toMilliseconds(value as Duration, name),
+  onDegraded: checkFunction,
+};
+
+/** Each method takes a callback, as express-session requires, and also returns a promise. */
+export class RegisterStore extends expressSession.Store {
+  readonly #registers: Registers;
+  readonly #options: RegisterStoreOptions;
+  readonly #settings: SessionSettings;
+  /** By the object that `get` has returned, or that express-session has made of it. */
+  readonly #origins = new WeakMap<object, Origin>();
+
+  constructor(registers: Registers, options: RegisterStoreOptions = {}) {
+    super();
+    if (typeof registers?.session !== 'function')
+      throw argumentTypeError('The first argument', registers, 'store.registers', 'new RegisterStore(store.registers)');
+    checkOptions('RegisterStore', options, ['prefix', 'timeout'], VALIDATORS);
+    const { prefix = 'sess:', maxLifetime = '30d', timeout } = options;
+    this.#registers = registers;
+    this.#options = options;
+    this.#settings = { prefix, timeout, maxLifetimeMs: toMilliseconds(maxLifetime, 'The option maxLifetime') };
+  }
+
+  get(id: string, callback?: Callback<SessionData | null>): Promise<SessionData | null> {
+    return this.#run('get', callback, async (call) => {
+      const { save, endsAtMs } = await call.load(id);
+      if (save === null || endsAtMs <= Date.now()) return null;
+      this.#origins.set(save.data, { version: save.version, finalMs: save.finalMs, endsAtMs });
+      return save.data as SessionData;
+    });
+  }
+
+  /** Does nothing if the session was destroyed, or has reached `maxLifetime`. */
+  set(id: string, session: SessionData, callback?: Callback): Promise<void> {
+    return this.#run('set', callback, async (call) =>
+      call.save(id, JSON.parse(JSON.stringify(session)), this.#getTtlMs(session), this.#origins.get(session)),
+    );
+  }
+
+  override touch(id: string, session: SessionData, callback?: Callback): Promise<void> {
+    return this.#run('touch', callback, async (call) => {
+      if (this.#options.disableTouch !== true)
+        await call.touch(id, this.#getTtlMs(session), this.#origins.get(session));
+    });
+  }
+
+  destroy(id: string, callback?: Callback): Promise<void> {
+    return this.#run('destroy', callback, async (call) => call.revoke(await call.load(id)));
+  }
+
+  override all(callback?: Callback<(SessionData & { id: string })[]>): Promise<(SessionData & { id: string })[]> {
+    return this.#run('all', callback, async (call) => {
+      const sessions = [];
+      for await (const { id, save } of call.listLive()) sessions.push({ ...(save?.data as SessionData), id });
+      return sessions;
+    });
+  }
+
+  override length(callback?: Callback<number>): Promise<number> {
+    return this.#run('length', callback, async (call) => {
+      let count = 0;
+      for await (const _ of call.listLive()) count++;
+      return count;
+    });
+  }
+
+  override clear(callback?: Callback): Promise<void> {
+    return this.#run('clear', callback, (call) => call.revokeAll());
+  }
+
+  override createSession(...[request, data]: Parameters<Store['createSession']>): ReturnType<Store['createSession']> {
+    const session = super.createSession(request, data);
+    const origin = this.#origins.get(data);
+    if (origin !== undefined) this.#origins.set(session, origin);
+    return session;
+  }
+
+  #run<Value>(
+    operation: SessionOperation,
+    callback: Callback<Value> | undefined,
+    perform: (call: SessionCall) => Promise<Value>,
+  ): Promise<Value> {
+    const call = new SessionCall(this.#registers, this.#settings);
+    const result = perform(call).then((value) => {
+      if (call.isDegraded) this.#options.onDegraded?.(operation);
+      return value;
+    });
+    // This also handles the rejection if there is no callback, as in `request.session.destroy()`.
+    result.then(
+      (value) => callback?.(null, value),
+      (error: unknown) => callback?.(error),
+    );
+    return result;
+  }
+
+  #getTtlMs(session: SessionData): number {
+    const { ttl = DEFAULT_TTL_SECONDS } = this.#options;
+    const { maxLifetimeMs } = this.#settings;
+    const { expires, originalMaxAge } = session.cookie ?? {};
+    const maxAgeMs = expires ? new Date(expires).getTime() - Date.now() : originalMaxAge;
+    if (typeof ttl === 'function') return Math.min(secondsToMs(ttl(session), 'The result of ttl', 0), maxLifetimeMs);
+    if (typeof maxAgeMs !== 'number' || Number.isNaN(maxAgeMs)) return Math.min(ttl * 1_000, maxLifetimeMs);
+    // `expires` may come from a process with a faster clock.
+    if (Math.min(maxAgeMs, originalMaxAge ?? maxAgeMs) <= maxLifetimeMs) return Math.max(0, maxAgeMs);
+    throw misuseError(
+      `The cookie's maxAge is ${originalMaxAge ?? maxAgeMs} ms, but every session ends after ${maxLifetimeMs} ms. Raise the option maxLifetime of RegisterStore.`,
+    );
+  }
+}
+
+function secondsToMs(seconds: unknown, name: string, minSeconds = 0.001): number {
+  if (typeof seconds === 'number' && seconds >= minSeconds) return seconds * 1_000;
+  throw misuseError(`${name} is ${String(seconds)}. Use a positive number of seconds.`);
+}

@@ -1,0 +1,119 @@
+/** Reads and writes sessions in the registers. docs/guides/sessions.md has the promises, and layout.ts the keys. */
+import type { RegisterResult, RegisterSession, Registers } from '../registers/types.ts';
+import type { Duration } from '../store/types.ts';
+import { groupSessions, type Save, StoredSession, sessionPrefix, type Touch } from './layout.ts';
+
+/** A save is kept for this many times its `ttl`, so that only an occasional touch has to copy it. */
+const RETENTION_FACTOR = 2;
+/** A touch copies a save that would be kept for less than this many times its `ttl`. The excess covers clock skew. */
+const MIN_RETENTION_FACTOR = 1.25;
+/** A revocation outlasts the session by this much, which covers clock skew and requests in flight. */
+const REVOCATION_MARGIN_MS = 60_000;
+/** A touch is skipped if it would add less than this share of the `ttl`, and less than this time. */
+const SKIPPED_TOUCH = { share: 0.01, maxMs: 1_000 };
+const PARALLEL_REVOCATIONS = 32;
+
+export type SessionOperation = 'get' | 'set' | 'touch' | 'destroy' | 'all' | 'length' | 'clear';
+
+/** What a request knew when it read its session. */
+export type Origin = Pick<Save, 'version' | 'finalMs'> & { readonly endsAtMs: number };
+
+export interface SessionSettings {
+  readonly prefix: string;
+  readonly maxLifetimeMs: number;
+  readonly timeout: Duration | undefined;
+}
+
+/** One call of the store. */
+export class SessionCall {
+  /** Whether any of its requests was served without a majority. */
+  isDegraded = false;
+  readonly #registers: Registers;
+  /** Its token orders the call's writes after what the call has read, even at a member with a slower clock. */
+  readonly #session: RegisterSession;
+  readonly #settings: SessionSettings;
+  readonly #note = ({ isDegraded }: RegisterResult): void => {
+    this.isDegraded ||= isDegraded;
+  };
+
+  constructor(registers: Registers, settings: SessionSettings) {
+    this.#registers = registers;
+    this.#session = registers.session();
+    this.#settings = settings;
+  }
+
+  async load(id: string): Promise<StoredSession> {
+    for await (const stored of this.#list(this.#session, sessionPrefix(this.#settings.prefix, id))) return stored;
+    return new StoredSession(id);
+  }
+
+  /** Yields the sessions that have not ended. */
+  async *listLive(): AsyncGenerator<StoredSession> {
+    for await (const stored of this.#list(this.#registers, this.#settings.prefix))
+      if (stored.endsAtMs > Date.now()) yield stored;
+  }
+
+  async save(id: string, data: object, ttlMs: number, origin: Origin | undefined): Promise<void> {
+    const { save: previous, isRevoked, keptUntilMs: othersKeptUntilMs, lastVersion } = await this.load(id);
+    const nowMs = Date.now();
+    const finalMs = Math.min(previous?.finalMs ?? nowMs + this.#settings.maxLifetimeMs, origin?.finalMs ?? Infinity);
+    if (isRevoked || finalMs <= nowMs) return;
+    // The save must outlive the older ones, also a copy that a concurrent touch is writing.
+    const keptUntilMs = Math.max(othersKeptUntilMs, retainUntilMs(Math.max(ttlMs, previous?.ttlMs ?? 0), nowMs));
+    const version = Math.max(nowMs, lastVersion + 1);
+    const save: Save = { version, ttlMs, endsAtMs: nowMs + ttlMs, finalMs, keptUntilMs, data };
+    await this.#write(id, 'saved', save, keptUntilMs - nowMs);
+  }
+
+  async touch(id: string, requestedTtlMs: number, origin: Origin | undefined): Promise<void> {
+    // Parallel requests of one user would otherwise contend for the same register.
+    const gainMs = Date.now() + requestedTtlMs - (origin?.endsAtMs ?? Number.NEGATIVE_INFINITY);
+    if (gainMs >= 0 && gainMs < Math.min(SKIPPED_TOUCH.share * requestedTtlMs, SKIPPED_TOUCH.maxMs)) return;
+    const { save, endsAtMs } = await this.load(id);
+    const nowMs = Date.now();
+    if (save === null || endsAtMs <= nowMs) return;
+    // A request that has missed a save has an old cookie.
+    const ttlMs = (origin?.version ?? save.version) === save.version ? requestedTtlMs : save.ttlMs;
+    let { keptUntilMs } = save;
+    if (keptUntilMs < nowMs + MIN_RETENTION_FACTOR * ttlMs) {
+      keptUntilMs = retainUntilMs(ttlMs, nowMs);
+      await this.#write(id, `copy/${save.version}`, { ...save, ttlMs, keptUntilMs }, keptUntilMs - nowMs);
+    }
+    const touch: Touch = { version: save.version, atMs: nowMs, ttlMs };
+    await this.#write(id, 'touched', touch, keptUntilMs - nowMs);
+  }
+
+  async revoke({ id, save, keys }: StoredSession): Promise<void> {
+    // Another process may have a longer `maxLifetime`.
+    const lastsMs = Math.max(this.#settings.maxLifetimeMs, (save?.finalMs ?? 0) - Date.now());
+    await this.#write(id, 'revoked', true, lastsMs + REVOCATION_MARGIN_MS);
+    // These only free memory sooner, so a failure does not fail the logout.
+    await Promise.allSettled(keys.map((key) => this.#registers.delete(key, { timeout: this.#settings.timeout })));
+  }
+
+  /** Also revokes the sessions that have just ended, because a slow request could save them again. */
+  async revokeAll(): Promise<void> {
+    const batch: StoredSession[] = [];
+    const flush = (): Promise<unknown> => Promise.all(batch.splice(0).map((stored) => this.revoke(stored)));
+    for await (const stored of this.#list(this.#registers, this.#settings.prefix))
+      if (!stored.isRevoked && batch.push(stored) === PARALLEL_REVOCATIONS) await flush();
+    await flush();
+  }
+
+  #list(source: Registers | RegisterSession, prefix: string): AsyncGenerator<StoredSession> {
+    const { timeout, prefix: storePrefix } = this.#settings;
+    const options = { level: 'strong', degradeTo: 'eventual', timeout, onPage: this.#note } as const;
+    return groupSessions(storePrefix, source.entries({ prefix }, options));
+  }
+
+  async #write(id: string, name: string, value: unknown, ttlMs: number): Promise<void> {
+    const { timeout, prefix } = this.#settings;
+    const options = { level: 'eventual', copies: 'majority', degradeTo: 'eventual', timeout } as const;
+    const key = sessionPrefix(prefix, id) + name;
+    this.#note(await this.#session.write(key, JSON.stringify(value), { ...options, ttl: Math.max(1, ttlMs) }));
+  }
+}
+
+function retainUntilMs(ttlMs: number, nowMs: number): number {
+  return nowMs + RETENTION_FACTOR * ttlMs;
+}

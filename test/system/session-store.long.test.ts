@@ -1,0 +1,148 @@
+/** The store for express-session on one member. The clock of the test is that of both the member and the web process. */
+import { once } from 'node:events';
+import { RegisterStore } from '@polder/client/express-session';
+import { startCluster } from '@polder/server';
+import express from 'express';
+import session from 'express-session';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+
+const MINUTE = 60_000;
+let cluster;
+let registers;
+
+beforeEach(async () => {
+  vi.useFakeTimers({ toFake: ['Date'] });
+  cluster = await startCluster({ members: 1 });
+  ({ registers } = cluster.client('m1'));
+});
+afterEach(async () => {
+  vi.useRealTimers();
+  await cluster.close();
+});
+
+const pass = (minutes) => vi.setSystemTime(Date.now() + minutes * MINUTE);
+const create = (user, minutes = 10) => ({ cookie: { originalMaxAge: minutes * MINUTE }, user });
+const listKeys = async () => (await Array.fromAsync(registers.entries({ prefix: '' }))).map(({ key }) => key);
+
+test('a session slides with touch, keeps its last save, ends after maxAge, and is then freed', async () => {
+  const store = new RegisterStore(registers);
+  await store.set('a', create('first'));
+  const stale = await store.get('a');
+  await store.set('a', create('second'));
+  for (let i = 0; i < 10; i++) {
+    pass(9);
+    await store.touch('a', stale);
+    expect((await store.get('a')).user).toBe('second');
+  }
+  expect((await listKeys()).length).toBeLessThanOrEqual(3);
+  pass(10);
+  await store.touch('a', stale);
+  expect(await store.get('a')).toBeNull();
+  pass(10);
+  expect(await listKeys()).toEqual([]);
+});
+
+test('a save that shortens a session is not undone by a touch with the old cookie, or by an old copy', async () => {
+  const store = new RegisterStore(registers);
+  await store.set('a', create('long'));
+  const stale = await store.get('a');
+  pass(9);
+  await store.touch('a', stale);
+  await store.set('a', create('short', 1));
+  await store.touch('a', stale);
+  for (let i = 0; i < 30; i++) {
+    pass(1);
+    expect(await store.get('a')).toBeNull();
+  }
+});
+
+test('a cookie that has expired ends the session', async () => {
+  const store = new RegisterStore(registers);
+  for (const method of ['set', 'touch']) {
+    await store.set(method, create('ann'));
+    await store[method](method, { cookie: { expires: new Date(0), originalMaxAge: -1 }, user: 'ann' });
+    expect(await store.get(method)).toBeNull();
+  }
+});
+
+test('every session ends after maxLifetime, even for a request that read it long before', async () => {
+  const store = new RegisterStore(registers, { maxLifetime: '20m' });
+  await store.set('a', create('ann'));
+  const slow = store.createSession({ sessionID: 'a' }, await store.get('a'));
+  const seen = [];
+  for (let i = 0; i < 4; i++) {
+    pass(6);
+    await store.set('a', create('ann'));
+    seen.push((await store.get('a')) !== null);
+  }
+  expect(seen).toEqual([true, true, true, false]);
+  pass(100);
+  await store.set('a', slow);
+  expect(await store.get('a')).toBeNull();
+  await expect(store.set('b', create('bob', 21))).rejects.toMatchObject({
+    code: 'Misused',
+    message: expect.stringContaining('maxLifetime'),
+  });
+});
+
+test.each([
+  [{ ttl: 120 }, {}, 2],
+  [{ ttl: 120 }, { originalMaxAge: 5 * MINUTE }, 5],
+  [{ ttl: ({ user }) => user.length * 60 }, { originalMaxAge: 5 * MINUTE }, 3],
+  [{ maxLifetime: '4m' }, {}, 4],
+])('with %o and the cookie %o, an unused session lasts %i minutes', async (options, cookie, minutes) => {
+  const store = new RegisterStore(registers, { ...options, disableTouch: true });
+  await store.set('a', { cookie, user: 'ann' });
+  pass(minutes - 0.5);
+  await store.touch('a', await store.get('a'));
+  pass(0.5);
+  expect(await store.get('a')).toBeNull();
+});
+
+test('all, length and clear see only the live sessions of their own store, whatever the IDs', async () => {
+  const [store, other] = ['sess:', 'sess:admin:'].map((prefix) => new RegisterStore(registers, { prefix }));
+  const ids = ['a', 'a/saved', 'a-b', 'ü %', ...Array.from({ length: 300 }, (_, i) => `n${i}`)];
+  await Promise.all([...ids, 'gone'].map((id) => store.set(id, create(id))));
+  await Promise.all([store.set('brief', create('brief', 1)), other.set('root', create('root')), store.destroy('gone')]);
+  pass(1);
+  expect((await store.all()).map(({ id, user }) => [id, user]).sort()).toEqual(ids.map((id) => [id, id]).sort());
+  expect(await store.length()).toBe(ids.length);
+  await store.clear();
+  for (const id of ['a', 'brief', 'gone']) await store.set(id, create('again'));
+  expect([await store.length(), await other.length()]).toEqual([0, 1]);
+});
+
+test('a slow request of an Express application does not undo a logout', async () => {
+  const [started, mayEnd] = [Promise.withResolvers(), Promise.withResolvers()];
+  const app = express();
+  app.use(session({ store: new RegisterStore(registers), secret: 's', resave: false, saveUninitialized: false }));
+  app.get('/login', (request, response) => response.end((request.session.user = 'ann')));
+  app.get('/logout', (request, response) => request.session.destroy(() => response.end()));
+  app.get('/user', (request, response) => response.end(request.session.user));
+  app.get('/slow', async (request, response) => {
+    started.resolve();
+    await mayEnd.promise;
+    response.end((request.session.page = 'report'));
+  });
+  const server = app.listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const url = `http://127.0.0.1:${server.address().port}`;
+  const login = await fetch(`${url}/login`);
+  await login.text();
+  const visit = async (path) =>
+    (await fetch(url + path, { headers: { cookie: login.headers.get('set-cookie') } })).text();
+  expect(await visit('/user')).toBe('ann');
+  const slow = visit('/slow');
+  await started.promise;
+  await visit('/logout');
+  mayEnd.resolve();
+  expect([await slow, await visit('/user')]).toEqual(['report', '']);
+});
+
+test('wrong arguments are rejected, and a failure reaches the callback', async () => {
+  for (const args of [[{ client: registers }], [registers, { ttl: '1h' }], [registers, { disableTTL: true }]])
+    expect(() => new RegisterStore(...args)).toThrow(expect.objectContaining({ code: 'Misused' }));
+  const error = await new Promise((resolve) => new RegisterStore(registers).set('a', { cookie: {}, big: 1n }, resolve));
+  expect(error).toBeInstanceOf(TypeError);
+});
