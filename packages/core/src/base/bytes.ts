@@ -1,6 +1,7 @@
 import { BYTES, checkArgument, STRING } from './argument-checks.ts';
 import { assert } from './assert.ts';
 import { PolderError } from './error.ts';
+import { readLatin1 } from './latin1.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -332,7 +333,7 @@ export class ByteReader {
     const slot = hash & (NAME_CACHE_SIZE - 1);
     const cached = nameCache[slot] as string;
     if (this.#matches(cached, from, length)) return cached;
-    const name = String.fromCharCode.apply(null, this.#bytes.subarray(from, to) as unknown as number[]);
+    const name = readLatin1(this.#bytes, from, to);
     nameCache[slot] = name;
     return name;
   }

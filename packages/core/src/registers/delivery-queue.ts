@@ -42,7 +42,10 @@ export class DeliveryQueue {
     this.#remove(dot);
     let entries = this.#byOrigin.get(dot.origin);
     if (entries === undefined) {
-      entries = new SortedList((a, b) => a.sequence - b.sequence);
+      entries = new SortedList(
+        () => 0,
+        ({ sequence }) => sequence,
+      );
       this.#byOrigin = new Map([...this.#byOrigin.set(dot.origin, entries)].sort(([a], [b]) => compareCodeUnits(a, b)));
     }
     const entry = { sequence: dot.sequence, packed: pack(stateWithOnly(version)) };

@@ -65,3 +65,10 @@ it('a member that drops pages for lack of memory says so, until it has caught up
   cluster.run(1_000 * MS);
   expect([listShort(), cluster.describeOutcome(cluster.read(2, 'k', 'eventual'))]).toEqual([[], 'v']);
 });
+
+it('a value that is read shares no memory with other values', () => {
+  const cluster = new RegistersCluster(1);
+  for (const key of ['a', 'b']) cluster.runAndGetOutcome(cluster.write(1, key, key.repeat(100), 'eventual'));
+  const outcome = cluster.outcomes.get(cluster.read(1, 'a', 'eventual'));
+  expect(outcome?.type === 'read' && outcome.value?.buffer.byteLength).toBe(100);
+});

@@ -3,9 +3,10 @@
  * encoding, held in a string of one-byte characters, takes a header of 16 bytes.
  */
 import { ByteReader, encodeShortLived } from '../base/bytes.ts';
+import { readLatin1, writeLatin1 } from '../base/latin1.ts';
 import { convertingCodec } from '../consensus/codecs.ts';
 import { KEY_STATE, type KeyState, listVersions } from './record.ts';
-import { sizeOfVersion } from './version.ts';
+import { sizeOfVersion, type Version } from './version.ts';
 
 /** Larger states stay objects, whose values lie outside the heap and need no copying. */
 const MAX_PACKED_BYTES = 1_024;
@@ -14,21 +15,42 @@ const OBJECT_HEAP_BYTES = 600;
 
 export type PackedState = string | KeyState;
 
-/** Decoding copies the values, so all states share this buffer. */
-let scratch = new Uint8Array(0);
+/** Unpacked values are views of a slab, because allocating each one takes ten times as long. A kept value keeps its slab. */
+const SLAB_BYTES = 4 * MAX_PACKED_BYTES;
+let slab = new Uint8Array(0);
+let slabOffset = 0;
 
+/** The result shares no memory with a slab or a segment of the log. */
 export function pack(state: KeyState): PackedState {
-  if (sizeOfState(state) > MAX_PACKED_BYTES) return state;
+  const isLarge = sizeOfState(state) > MAX_PACKED_BYTES;
+  if (isLarge && !listVersions(state).some(holdsView)) return state;
   const bytes = encodeShortLived((writer) => KEY_STATE.encode(writer, state));
-  return String.fromCharCode.apply(null, bytes as unknown as number[]);
+  return isLarge ? KEY_STATE.decode(new ByteReader(bytes)) : readLatin1(bytes, 0, bytes.length);
 }
 
 export function unpack(packed: PackedState): KeyState {
   if (typeof packed !== 'string') return packed;
-  if (scratch.length < packed.length) scratch = new Uint8Array(2 * packed.length);
-  const bytes = scratch;
-  for (let i = 0; i < packed.length; i++) bytes[i] = packed.charCodeAt(i);
-  return KEY_STATE.decode(new ByteReader(bytes));
+  if (slabOffset + packed.length > slab.length) {
+    slab = new Uint8Array(Math.max(SLAB_BYTES, packed.length));
+    slabOffset = 0;
+  }
+  const bytes = slab.subarray(slabOffset, slabOffset + packed.length);
+  slabOffset += packed.length;
+  writeLatin1(bytes, packed);
+  return KEY_STATE.decode(new ByteReader(bytes, 'shared'));
+}
+
+/** Returns a value that a client may keep, without the other values of its slab. */
+export function detach(value: Uint8Array): Uint8Array {
+  return isView(value) ? new Uint8Array(value) : value;
+}
+
+function isView(bytes: Uint8Array): boolean {
+  return bytes.length < bytes.buffer.byteLength;
+}
+
+function holdsView({ value, siblings }: Version): boolean {
+  return value === null ? (siblings?.values().some((each) => isView(each.value)) ?? false) : isView(value);
 }
 
 export const PACKED_STATE = convertingCodec(KEY_STATE, unpack, pack);

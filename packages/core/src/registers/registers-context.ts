@@ -35,6 +35,7 @@ import {
   type RegistersOptions,
   type RegisterTiming,
 } from './options.ts';
+import { detach } from './packing.ts';
 import { type InitialRecord, initialRecord, REGISTER_RECORD, type RegisterRecord } from './record.ts';
 import type { FailureCode, RegisterOutcome } from './request.ts';
 import { REGISTER_RULES, type RegisterRules } from './rules.ts';
@@ -415,7 +416,7 @@ export class RegistersContext extends SerializableState {
 
   /** Returns the value that a read sees by this member's clock. */
   liveValue(version: Version | null): Uint8Array | null {
-    return version === null || isExpired(version, this.now.wallMs) ? null : version.value;
+    return version?.value == null || isExpired(version, this.now.wallMs) ? null : detach(version.value);
   }
 
   /** Returns why this member cannot answer a read of the key with this version, or null if it can. */

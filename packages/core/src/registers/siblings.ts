@@ -10,6 +10,7 @@ import { PolderError } from '../base/error.ts';
 import { DottedVersionVectorSet, HYBRID_TIME_ZERO, VectorClock } from '../clocks/index.ts';
 import { type FieldSerializer, mapBy, SerializableState } from '../consensus/codecs.ts';
 import { type CausalContext, laterTime } from './causal-context.ts';
+import { detach } from './packing.ts';
 import type { RegistersContext } from './registers-context.ts';
 import type { FailureCode } from './request.ts';
 import {
@@ -59,6 +60,7 @@ export function contextAfterRead(versions: Siblings): CausalContext {
 export function siblingValues(versions: Siblings): Sibling[] {
   return toSiblingSet(versions)
     .values()
+    .map((sibling) => ({ ...sibling, value: detach(sibling.value) }))
     .sort((a, b) => compareTags(b.tag, a.tag));
 }
 

@@ -8,14 +8,16 @@ import { compareCodeUnits, SortedList } from './sorted-list.ts';
 import { Store } from './store.ts';
 
 describe('SortedList', () => {
-  it('lists the remaining keys in order after any additions and deletions', () => {
+  const byFirstDigit = (key: string): number => key.charCodeAt(0);
+
+  it.each([null, byFirstDigit])('lists the remaining keys in order after any additions and deletions (%#)', (rank) => {
     const step = fc.record({ isAdd: fc.boolean(), key: fc.integer({ min: 0, max: 2_000 }) });
     fc.assert(
       fc.property(
         fc.array(step, { maxLength: 5_000, size: 'max' }),
         fc.integer({ min: 0, max: 2_000 }),
         (steps, from) => {
-          const keys = new SortedList(compareCodeUnits);
+          const keys = new SortedList(compareCodeUnits, rank);
           const model = new Set<string>();
           for (const { isAdd, key } of steps) {
             if (!isAdd) keys.delete(`${key}`);

@@ -11,7 +11,7 @@ import { hasValue, type Tag, type Version } from './version.ts';
 /** Members compare stripes by number, so this count and both hash functions are part of the protocol. */
 export const STRIPE_COUNT = 4_096;
 /** Estimated heap size of a slot, its string headers and its index entries. */
-const SLOT_HEAP_BYTES = 180;
+const SLOT_HEAP_BYTES = 200;
 const TOMBSTONE_DUE_MS = 0;
 
 export interface DuePosition {
@@ -39,14 +39,11 @@ interface Stripe {
   checksum: number;
 }
 
-/** Hashes come first, because each look at another key is a cache miss. */
-const compareInStripe = (a: StripePosition, b: StripePosition): number =>
-  a.keyHash - b.keyHash || compareCodeUnits(a.key, b.key);
+const compareKeys = (a: Pick<Slot, 'key'>, b: Pick<Slot, 'key'>): number => compareCodeUnits(a.key, b.key);
+const rankInStripe = ({ keyHash }: StripePosition): number => keyHash;
 
 export class Table {
-  readonly due = new SortedList<DuePosition, Slot>(
-    (a, b) => (a.dueMs ?? 0) - (b.dueMs ?? 0) || compareCodeUnits(a.key, b.key),
-  );
+  readonly due = new SortedList<DuePosition, Slot>(compareKeys, ({ dueMs }) => dueMs ?? 0);
   size = 0;
   sizeBytes = 0;
   heapBytes = 0;
@@ -97,7 +94,7 @@ export class Table {
     slot.origin = this.#intern(dot?.origin ?? '');
     slot.sequence = dot?.sequence ?? 0;
     this.#account(stripe, slot, 1);
-    this.#recent = { key, slot, state };
+    this.#recent = { key, slot, state: typeof slot.packed === 'string' ? state : slot.packed };
     return slot;
   }
 
@@ -137,7 +134,7 @@ export class Table {
   #getOrCreateStripe(index: number): Stripe {
     let stripe = this.#stripes.get(index);
     if (stripe === undefined) {
-      stripe = { slots: new SortedList(compareInStripe), checksum: 0 };
+      stripe = { slots: new SortedList<StripePosition, Slot>(compareKeys, rankInStripe), checksum: 0 };
       this.#stripes.set(index, stripe);
     }
     return stripe;
@@ -170,5 +167,6 @@ function hashKey(key: string): number {
 }
 
 function hashTag(keyHash: number, { time, member, incarnation, boot }: Tag): number {
-  return [1, time.physicalMs, time.logical, member, incarnation, boot].reduce(mix, keyHash) >>> 2;
+  const timeHash = mix(mix(mix(keyHash, 1), time.physicalMs), time.logical);
+  return mix(mix(mix(timeHash, member), incarnation), boot) >>> 2;
 }
