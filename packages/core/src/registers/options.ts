@@ -74,7 +74,7 @@ export const EXPIRY_RULES = 5;
 export const REGISTER_LIMITS: RegisterLimits = {
   requests: 10_000,
   hints: 10_000,
-  pageVersions: 256,
+  pageVersions: 1_024,
   pageKeys: 256,
   rounds: 8,
   siblings: 32,
