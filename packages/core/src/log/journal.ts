@@ -15,6 +15,7 @@ import {
 } from '../consensus/codecs.ts';
 import type { LogRecord, RecoveredState, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult, Network, World } from '../world/world.ts';
+import type { EncodedEntries } from './encoded-entries.ts';
 import type { LogRules } from './format.ts';
 import { Log, type LogOptions } from './log.ts';
 import { logRecordCodec } from './records.ts';
@@ -24,7 +25,7 @@ export const REPLACE_JOURNAL_ADVICE =
   'Stop the member, keep a copy of the log\'s directory ("registers" in the data directory), and check the disk. Then delete ' +
   'that directory and start the member. It fetches the data from the other members.';
 
-export type RecoveryOptions = Pick<LogOptions, 'marksSuspect'>;
+export type RecoveryOptions = Pick<LogOptions, 'marksSuspect' | 'keepsEntriesEncoded'>;
 
 export interface JournalOptions extends RecoveryOptions, Pick<LogOptions, 'onTruncate'> {
   readonly world: World;
@@ -32,7 +33,7 @@ export interface JournalOptions extends RecoveryOptions, Pick<LogOptions, 'onTru
   /** The predicates that log recovery relies on. Only tests replace them, to inject bugs. */
   readonly rules?: LogRules;
   /** Called with the log's recovered contents. Nothing may be appended before this call. */
-  readonly onOpen: (recovered: RecoveredState) => void;
+  readonly onOpen: (recovered: RecoveredState, encodedEntries: EncodedEntries | null) => void;
   /** Called when all records up to this write sequence number are durable. */
   readonly onDurable: (writeSeq: WriteSequenceNumber) => void;
 }
@@ -101,7 +102,7 @@ export class Journal extends SerializableState {
 
   constructor(options: JournalOptions) {
     super();
-    const { segmentBytes, rules, marksSuspect = false } = options;
+    const { segmentBytes, rules, marksSuspect = false, keepsEntriesEncoded = false } = options;
     this.#options = options;
     this.#frames = new FramesAwaitingSync(options.world.network);
     this.#log = new Log({
@@ -109,6 +110,7 @@ export class Journal extends SerializableState {
       reusesMemory: options.world.disk.releasesBytes === true,
       onTruncate: options.onTruncate,
       marksSuspect,
+      keepsEntriesEncoded,
       advice: REPLACE_JOURNAL_ADVICE,
       ...(segmentBytes === undefined ? {} : { segmentBytes }),
       ...(rules === undefined ? {} : { rules }),
@@ -207,15 +209,15 @@ export class Journal extends SerializableState {
   }
 
   #onRecoveryProgress(): void {
-    const { recovered, state } = this.#log;
+    const { recovered, encodedEntries, state } = this.#log;
     if (state !== 'open') return;
     assert(recovered !== null, 'an open log has recovered its contents');
     const { snapshotIndex, entries } = recovered;
-    this.#lastIndex = snapshotIndex + entries.length;
+    this.#lastIndex = Math.max(snapshotIndex + entries.length, encodedEntries?.lastIndex ?? 0);
     this.#log.releaseRecovered();
     // A crash may have happened before all obsolete segments were removed.
     if (snapshotIndex > 0) this.#log.compact(snapshotIndex);
-    this.#options.onOpen(recovered);
+    this.#options.onOpen(recovered, encodedEntries);
   }
 
   #submit(operation: DiskOperation): number {

@@ -28,6 +28,7 @@ import {
 import type { LogRecord, RecoveredState, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import { DiskQueue } from './disk-queue.ts';
+import type { EncodedEntries } from './encoded-entries.ts';
 import {
   encodeBatch,
   encodeSegmentHeader,
@@ -81,6 +82,8 @@ export interface LogOptions {
   readonly segmentBytes?: number | undefined;
   /** The advice appended to errors about a damaged log. Default: how to replace the member. */
   readonly advice?: string;
+  /** Whether the recovered entries are in `encodedEntries` instead of `recovered`. Default: false. */
+  readonly keepsEntriesEncoded?: boolean;
   /** Whether recovery durably marks the log as suspect before it truncates a damaged tail. Default: false. */
   readonly marksSuspect?: boolean;
   /**
@@ -139,7 +142,7 @@ export class Log extends SerializableState {
     this.#recoveryAdvice = options.advice ?? REPLACE_MEMBER_ADVICE;
     this.#batchBuffer = options.reusesMemory === true ? new ByteWriter(BATCH_BUFFER_BYTES) : null;
     this.#rules = options.rules ?? LOG_RULES;
-    this.#recovery = new Recovery(this.#rules);
+    this.#recovery = new Recovery(this.#rules, options.keepsEntriesEncoded);
     this.#mainQueue = new DiskQueue(options.submit);
     this.#removalQueue = new DiskQueue(options.submit);
     this.#markerQueue = new DiskQueue(options.submit);
@@ -160,10 +163,14 @@ export class Log extends SerializableState {
     return this.#recovered;
   }
 
+  get encodedEntries(): EncodedEntries | null {
+    return this.#recovery.encodedEntries;
+  }
+
   /** Frees the recovered entries. Call this once the replica has loaded them. */
   releaseRecovered(): void {
     this.#recovered = null;
-    this.#recovery = new Recovery(this.#rules);
+    this.#recovery = new Recovery(this.#rules, this.#options.keepsEntriesEncoded);
   }
 
   /** Whether this or an earlier recovery truncated a damaged tail, and `clearSuspectMarker` has not been called since. */

@@ -16,6 +16,7 @@ import {
 import { acceptedCodec, entryCodec } from '../consensus/entry-codec.ts';
 import type { AcceptedProposal, Entry, RecoveredState } from '../consensus/replica.ts';
 import { isVersionUpgrade } from '../consensus/rules-version.ts';
+import { EncodedEntries } from './encoded-entries.ts';
 import {
   type Batch,
   checkSegmentHeader,
@@ -61,14 +62,17 @@ export class Recovery extends SerializableState {
   segments: Segment[] = [];
   lastBatchSequence = 0;
   repair: Repair = { type: 'none', segment: 0, offset: 0, mayBeDamage: false };
+  /** Holds the entries instead of the recovered state, if the log's owner has asked for that. */
+  readonly encodedEntries: EncodedEntries | null;
   readonly #rules: LogRules;
   #entries: Entry[] = [];
   /** Accepted Paxos proposals by index. */
   #acceptedByIndex = new Map<number, AcceptedProposal>();
   #chosenIndex = 0;
 
-  constructor(rules: LogRules) {
+  constructor(rules: LogRules, keepsEntriesEncoded = false) {
     super();
+    this.encodedEntries = keepsEntriesEncoded ? new EncodedEntries() : null;
     this.#rules = rules;
   }
 
@@ -102,10 +106,12 @@ export class Recovery extends SerializableState {
   finish(boot: number): RecoveredState {
     const state = this.hardState;
     const entries = this.#entries.filter((entry) => entry.index > state.snapshotIndex);
-    const first = entries[0];
-    if (first !== undefined && first.index !== state.snapshotIndex + 1) {
+    // The snapshot may be known only from a segment's first batch.
+    this.encodedEntries?.dropThrough(state.snapshotIndex);
+    const firstIndex = this.encodedEntries?.firstIndex ?? entries[0]?.index;
+    if (firstIndex !== undefined && firstIndex !== state.snapshotIndex + 1) {
       const segment = defined(this.segments[0], 'a log with entries has a segment');
-      throw corruptLogError(segment.id, 0, `begins with entry ${first.index}, after a gap: older segments are missing`);
+      throw corruptLogError(segment.id, 0, `begins with entry ${firstIndex}, after a gap: older segments are missing`);
     }
     return {
       boot,
@@ -128,6 +134,7 @@ export class Recovery extends SerializableState {
     this.repair = field(REPAIR_CODEC, this.repair);
     this.segments = field(list(SEGMENT_CODEC), this.segments);
     this.#entries = field(list(entryCodec), this.#entries);
+    if (this.encodedEntries !== null) serializeNested(field, this.encodedEntries);
     for (const accepted of field(list(acceptedCodec), this.#acceptedInOrder())) this.#addAccepted(accepted);
     this.#chosenIndex = field(varint, this.#chosenIndex);
   }
@@ -195,13 +202,16 @@ export class Recovery extends SerializableState {
   #addBatch(batch: Batch, segment: Segment): void {
     this.#advanceBatchSequence(batch);
     this.#decode(batch, () => {
-      const reader = new ByteReader(batch.payload);
+      const reader = new ByteReader(batch.payload, this.encodedEntries === null ? 'copied' : 'shared');
       while (reader.remaining > 0) {
         const record = readRecord(reader);
         this.hardState.apply(record);
         segment.lastIndex = Math.max(segment.lastIndex, entryIndex(record));
         if (record.type === 'entry') {
-          this.#addEntry(record.entry, batch);
+          if (!(this.encodedEntries?.add(record.entry.index, batch.payload) ?? this.#addEntry(record.entry))) {
+            const problem = `holds entry ${record.entry.index}, but the preceding entry is missing`;
+            throw corruptLogError(batch.segment, batch.offset, problem);
+          }
         } else if (record.type === 'accepted') {
           this.#addAccepted(record.accepted);
         } else if (record.type === 'chosen') {
@@ -224,20 +234,14 @@ export class Recovery extends SerializableState {
     this.lastBatchSequence = batch.batchSequence;
   }
 
-  #addEntry(entry: Entry, batch: Batch): void {
+  /** Returns false if there is a gap before the entry. */
+  #addEntry(entry: Entry): boolean {
     const first = this.#entries[0];
-    if (first !== undefined) {
-      const keepCount = Math.max(0, entry.index - first.index);
-      if (keepCount > this.#entries.length) {
-        throw corruptLogError(
-          batch.segment,
-          batch.offset,
-          `holds entry ${entry.index}, but the preceding entry is missing`,
-        );
-      }
-      while (this.#entries.length > keepCount) this.#entries.pop();
-    }
+    const keepCount = first === undefined ? 0 : Math.max(0, entry.index - first.index);
+    if (keepCount > this.#entries.length) return false;
+    while (this.#entries.length > keepCount) this.#entries.pop();
     this.#entries.push(entry);
+    return true;
   }
 
   /**
@@ -248,6 +252,7 @@ export class Recovery extends SerializableState {
    * - Below `term`: the log conflicts with the snapshot, because terms never decrease along a log.
    */
   #addSnapshot(index: number, term: number): void {
+    this.encodedEntries?.dropThrough(index);
     const first = this.#entries[0];
     if (first === undefined) return;
     const entryAtIndex = this.#entries[index - first.index];

@@ -17,6 +17,7 @@ import {
 } from '../consensus/codecs.ts';
 import { type Membership, membershipCodec } from '../consensus/epochs.ts';
 import type { RecoveredState } from '../consensus/replica.ts';
+import type { EncodedEntries } from '../log/encoded-entries.ts';
 import { HOST_PHASE, type HostPhase, JournalHost, type JournalHostOptions } from '../log/index.ts';
 import type { PeerProgress } from './anti-entropy.ts';
 import type { RegistersBackup } from './backup.ts';
@@ -93,7 +94,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
   #checkpoint = { at: 0, count: 0 };
 
   constructor(options: RegistersHostOptions) {
-    super({ segmentBytes: SEGMENT_BYTES, ...options }, { marksSuspect: true });
+    super({ segmentBytes: SEGMENT_BYTES, ...options }, { marksSuspect: true, keepsEntriesEncoded: true });
     this.#options = options;
     this.#scheduler = new CheckpointScheduler(options.checkpoint ?? {});
     this.#replica = new Registers(options, this.outbox);
@@ -207,8 +208,9 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
     return this.#replica.siblings(key);
   }
 
-  protected override onOpen(recovered: RecoveredState): void {
-    this.#replay = new LogReplay(recovered);
+  protected override onOpen(recovered: RecoveredState, entries: EncodedEntries | null): void {
+    assert(entries !== null, 'the entries stay encoded');
+    this.#replay = new LogReplay(recovered, entries);
     this.#advanceReplay(this.#replay);
   }
 

@@ -1,6 +1,14 @@
 /** Feeds a recovered log to a replica in slices, so that a restart does not block the member's other work. */
-import { bytes, type FieldSerializer, list, objectCodec, SerializableState, varint } from '../consensus/codecs.ts';
+import {
+  bool,
+  type FieldSerializer,
+  objectCodec,
+  SerializableState,
+  serializeNested,
+  varint,
+} from '../consensus/codecs.ts';
 import type { RecoveredState } from '../consensus/replica.ts';
+import { EncodedEntries } from '../log/encoded-entries.ts';
 import { countKeys, decodeRegisterRecord, peekCheckpointIndex } from './record.ts';
 import type { Registers } from './replica.ts';
 import { PAGE_BYTES } from './version.ts';
@@ -16,45 +24,45 @@ export class LogReplay extends SerializableState {
   boot: number;
   /** The size of the records that the first pass has seen. */
   logBytes = 0;
-  #commands: readonly Uint8Array[];
+  readonly #entries: EncodedEntries;
   #checkpointIndex: number;
-  /** The position in both passes together. */
-  #position = 0;
+  #isFirstPass = true;
 
-  constructor({ boot, entries, snapshotIndex }: Pick<RecoveredState, 'boot' | 'entries' | 'snapshotIndex'>) {
+  constructor({ boot, snapshotIndex }: Pick<RecoveredState, 'boot' | 'snapshotIndex'>, entries: EncodedEntries) {
     super();
     this.boot = boot;
-    this.#commands = entries.map(({ command }) => command);
+    this.#entries = entries;
     this.#checkpointIndex = snapshotIndex;
   }
 
   /** Applies about `maxKeys` versions. Returns true once the replica has the whole log. */
   advance(replica: Registers, maxKeys: number): boolean {
-    const { length } = this.#commands;
     let keyCount = 0;
     let sizeBytes = 0;
-    for (; this.#position < 2 * length; this.#position++) {
+    const apply = (command: Uint8Array): boolean => {
       if (keyCount >= maxKeys || sizeBytes >= PAGE_BYTES) return false;
-      const command = this.#commands[this.#position % length] as Uint8Array;
-      const isFirstPass = this.#position < length;
-      if (isFirstPass) this.logBytes += command.length;
       keyCount += 1 / PEEKS_PER_KEY;
-      if (peekCheckpointIndex(command) !== (isFirstPass ? this.#checkpointIndex : null)) continue;
-      const record = decodeRegisterRecord(command);
-      if (!replica.replay(record)) return false;
-      keyCount += countKeys(record);
-      sizeBytes += command.length;
-    }
-    return replica.replay(null);
+      if (peekCheckpointIndex(command) === (this.#isFirstPass ? this.#checkpointIndex : null)) {
+        const record = decodeRegisterRecord(command);
+        if (!replica.replay(record)) return false;
+        keyCount += countKeys(record);
+        sizeBytes += command.length;
+      }
+      if (this.#isFirstPass) this.logBytes += command.length;
+      return true;
+    };
+    if (this.#isFirstPass && !this.#entries.read(apply, false)) return false;
+    this.#isFirstPass = false;
+    return this.#entries.read(apply, true) && replica.replay(null);
   }
 
   serializeFields(field: FieldSerializer): void {
     this.boot = field(varint, this.boot);
     this.logBytes = field(varint, this.logBytes);
-    this.#commands = field(list(bytes), [...this.#commands]);
+    serializeNested(field, this.#entries);
     this.#checkpointIndex = field(varint, this.#checkpointIndex);
-    this.#position = field(varint, this.#position);
+    this.#isFirstPass = field(bool, this.#isFirstPass);
   }
 }
 
-export const LOG_REPLAY = objectCodec(() => new LogReplay({ boot: 0, entries: [], snapshotIndex: 0 }));
+export const LOG_REPLAY = objectCodec(() => new LogReplay({ boot: 0, snapshotIndex: 0 }, new EncodedEntries()));
