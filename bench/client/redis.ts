@@ -21,19 +21,23 @@ export function redisVersion(): string | null {
 
 export class Redis {
   readonly endpoint: string;
-  readonly #directory = temporaryDirectory();
+  readonly port: number;
+  readonly #directory: string;
   readonly #child: ChildProcess;
 
-  private constructor(port: number) {
+  private constructor(port: number, directory: string) {
     this.endpoint = `${HOST}:${port}`;
+    this.port = port;
+    this.#directory = directory;
     const settings = Object.entries({ ...SETTINGS, bind: HOST, port: String(port), dir: this.#directory });
     const flags = settings.flatMap(([name, value]) => [`--${name}`, value]);
     this.#child = spawn(...withParentDeathSignal(REDIS_COMMAND, flags), { stdio: ['ignore', 'pipe', 'inherit'] });
     track(this);
   }
 
-  static async start(): Promise<Redis> {
-    const redis = new Redis(await freePort());
+  /** Resolves once the server has loaded the data in `directory`. */
+  static async start(directory = temporaryDirectory()): Promise<Redis> {
+    const redis = new Redis(await freePort(), directory);
     await new Promise<void>((resolve, reject) => {
       let output = '';
       const fail = (): void => reject(new Error(`Redis failed to start\n${output}`));
@@ -53,6 +57,10 @@ export class Redis {
 
   residentBytes(): number[] {
     return [readResidentBytes(this.#child.pid as number)];
+  }
+
+  peakResidentBytes(): number {
+    return readResidentBytes(this.#child.pid as number, 'VmHWM');
   }
 
   diskBytes(): number {

@@ -8,11 +8,13 @@ import type { RegistersStatus } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { fetchLeaderView, type ProcessMember } from '@polder/test-support/process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
-import { Cluster, readCpuMs } from '../kv/cluster.ts';
+import { redisVersion } from '../client/redis.ts';
+import { Cluster, readCpuMs, readResidentBytes } from '../kv/cluster.ts';
 import { Http2Connection } from '../kv/http2-connection.ts';
 import { LoadGenerator } from '../kv/load.ts';
 import { formatCompact, formatInteger, markdownTable } from '../markdown.ts';
 import type { ProbeReport } from './pause-probe.ts';
+import { type CatchUpFigures, measureRedisScale } from './redis-scale.ts';
 import { createPolderRequests } from './requests.ts';
 
 const VALUE_BYTES = 100;
@@ -25,6 +27,8 @@ export interface ScaleReport {
   readonly minutes: number;
   readonly heapBytesPerKey: number;
   readonly residentBytes: number;
+  /** The highest resident memory of the returning member, until it had caught up. */
+  readonly peakBytes: number;
   readonly pauseMs: number;
   readonly fullGcPauseMs: number;
   readonly elections: number;
@@ -32,6 +36,8 @@ export interface ScaleReport {
   readonly restart: { readonly kvSeconds: number; readonly registersSeconds: number; readonly cpuSeconds: number };
   /** Time under load until the restarted member was less than a slice behind, or null if it never was. */
   readonly catchUpSeconds: number | null;
+  /** Null without `redis-server` on the PATH. */
+  readonly redis: CatchUpFigures | null;
 }
 
 export async function measureScale(
@@ -67,19 +73,20 @@ export async function measureScale(
   await load.preloadKeys('eventual write');
   const restart = await measureRestart(cluster, absent, directory);
 
-  progress(`overwriting them for ${minutes} min, while ${absent.name} catches up`);
+  progress(`overwriting them until ${absent.name} has caught up, for at most ${minutes} min`);
   let overwrites = 0;
   let catchUpSeconds: number | null = null;
-  for (let seconds = 0; seconds < minutes * 60; ) {
+  for (let seconds = 0; catchUpSeconds === null && seconds < minutes * 60; ) {
     const slice = await load.run('eventual write', CALLERS, SLICE_MS);
     overwrites += slice.latenciesMs.length;
     seconds += slice.seconds;
-    if (await hasCaughtUp(absent)) catchUpSeconds ??= seconds;
+    if (await hasCaughtUp(absent)) catchUpSeconds = seconds;
   }
   await waitFor(`${absent.name} to catch up`, () => hasCaughtUp(absent), LONG_WAIT);
   // Read before the probes, whose forced garbage collection is no part of the run.
   const elections = (await fetchTerm(leader)) - firstTerm;
   const residentBytes = Math.max(...cluster.residentBytes());
+  const peakBytes = readResidentBytes(absent.child?.pid as number, 'VmHWM');
   const full = await readProbes();
   load.close();
   await cluster.stop();
@@ -90,12 +97,15 @@ export async function measureScale(
     minutes,
     heapBytesPerKey: (max(full, 'heapBytes') - max(empty, 'heapBytes')) / keys,
     residentBytes,
+    peakBytes,
     pauseMs: max(full, 'pauseMs'),
     fullGcPauseMs: max(full, 'fullGcPauseMs'),
     elections,
     overwrites,
     restart,
     catchUpSeconds,
+    redis:
+      redisVersion() === null ? null : await measureRedisScale({ keys, valueBytes: VALUE_BYTES, callers: CALLERS }),
   };
 }
 
@@ -133,27 +143,28 @@ async function hasCaughtUp({ clientUrl }: ProcessMember): Promise<boolean> {
 }
 
 export function formatScaleTable(report: ScaleReport): string {
-  const { restart, catchUpSeconds } = report;
+  const { restart, redis } = report;
+  const polder = { ...report, restartSeconds: restart.registersSeconds, restartCpuSeconds: restart.cpuSeconds };
+  const compare = (label: string, format: (figures: CatchUpFigures) => string): string[] => [
+    label,
+    format(polder),
+    redis === null ? 'not on the PATH' : format(redis),
+  ];
+  const alone = (label: string, text: string): string[] => [label, text, ''];
   return markdownTable(
-    [`${formatInteger(report.keys)} values of ${VALUE_BYTES} bytes`, 'measured'],
+    [`${formatInteger(report.keys)} values of ${VALUE_BYTES} bytes`, 'Polder', `Redis ${redisVersion() ?? ''}`],
     [
-      ['heap per key', `${formatInteger(report.heapBytesPerKey)} bytes`],
-      ['resident memory', `${formatInteger(report.residentBytes / 1e6)} MB`],
-      ['longest pause, in CPU time', `${formatInteger(report.pauseMs)} ms`],
-      ['longest pause with a full garbage collection', `${formatInteger(report.fullGcPauseMs)} ms`],
-      [
-        `elections, with ${formatInteger(report.overwrites)} overwrites in ${report.minutes} min`,
-        String(report.elections),
-      ],
-      ['restart, until the key-value store serves', `${formatCompact(restart.kvSeconds)} s`],
-      [
-        'restart, until the registers serve',
-        `${formatCompact(restart.registersSeconds)} s (${formatCompact(restart.cpuSeconds)} s of CPU)`,
-      ],
-      [
-        'catching up under load',
-        catchUpSeconds === null ? 'only after the load' : `${formatInteger(catchUpSeconds)} s`,
-      ],
+      compare('catching up under load', ({ catchUpSeconds: seconds }) =>
+        seconds === null ? 'only after the load' : `${formatCompact(seconds)} s`,
+      ),
+      compare('peak memory meanwhile', ({ peakBytes }) => `${formatInteger(peakBytes / 1e6)} MB`),
+      compare('restart', ({ restartSeconds }) => `${formatCompact(restartSeconds)} s`),
+      compare('restart, in CPU time', ({ restartCpuSeconds }) => `${formatCompact(restartCpuSeconds)} s`),
+      alone('restart, until the key-value store serves', `${formatCompact(restart.kvSeconds)} s`),
+      alone('heap per key, afterwards', `${formatInteger(report.heapBytesPerKey)} bytes`),
+      alone('longest pause, in CPU time', `${formatInteger(report.pauseMs)} ms`),
+      alone('longest pause with a full garbage collection', `${formatInteger(report.fullGcPauseMs)} ms`),
+      alone('elections', String(report.elections)),
     ],
   );
 }
