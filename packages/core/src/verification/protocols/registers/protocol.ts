@@ -148,6 +148,8 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
       if (!areEqual(stateOf(first.member), stateOf(other.member)))
         return `members ${first.member} and ${other.member} differ`;
     }
+    // A member that has stopped for good may be the only holder of the last writes that it acknowledged.
+    for (const id of members) if (!running.some(({ member }) => member === id)) this.#invariants.onDataLost(id);
     this.#invariants.check(
       running.map(({ member }) => ({
         member,
