@@ -28,6 +28,7 @@ const EXEMPT_CODES = {
     'NotDeterministic',
     'NotEmpty',
     'NothingToRetry',
+    'NotSimulated',
     'RestoreFailed',
     'ResultNotKept',
     'SessionEnded',

@@ -162,6 +162,7 @@ describe('dependencies', () => {
                 '@grpc/grpc-js',
                 '@sqlite.org/sqlite-wasm',
                 'drizzle-orm',
+                'express-session',
                 'kysely',
                 'wasmoon-lua5.1',
               ].includes(name),

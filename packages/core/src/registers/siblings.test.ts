@@ -333,8 +333,8 @@ export function invalidRequests(): RegisterRequest[] {
   return [
     // @ts-expect-error: a strong read returns the newest value, but siblings are concurrent
     { type: 'readSiblings', level: 'strong', ...commonFields },
-    // @ts-expect-error: sibling requests are never strong, so they take no fallback level
-    { ...write, level: 'causal', degradeTo: 'eventual' },
+    // @ts-expect-error: sibling requests are never strong, and can only settle for fewer copies
+    { ...write, level: 'causal', degradeTo: 'weak' },
     // @ts-expect-error: a sibling's dot must be durable, but weak writes are not logged
     { ...write, level: 'weak' },
     // @ts-expect-error: a write needs a context, which may be empty
