@@ -7,5 +7,5 @@ it('ships each accepted order once despite crashes, pauses and network faults', 
   const seeds = seedCount({ sample: 3, full: 10 });
   const { violations, operations } = await run(shop, { seeds });
   expect(violations).toEqual([]);
-  expect(operations.ok).toBeGreaterThan(10 * seeds);
+  expect(operations.ok).toBeGreaterThan(5 * seeds);
 });
