@@ -80,6 +80,8 @@ export interface CallPlan {
   readonly prefersMajority: boolean;
   /** Whether such a member answers at once, because the request has a `degradeTo`. */
   readonly mayDegrade: boolean;
+  /** Tells a degraded response to a read, which is then repeated at a member with a majority, if there is one. */
+  readonly isDegraded?: (response: Uint8Array) => boolean;
   readonly encode: (
     terms: Pick<Terms, 'timeoutMs' | 'avoidMinority' | 'notAfterMs'>,
     tag: string | undefined,
@@ -131,7 +133,11 @@ export class RegisterCall {
         const options = { timeoutMs: this.#remainingMs, signal: this.#signal, metadata: trace?.metadata };
         const isRepeatable = plan.type === 'read' || plan.type === 'update' || this.#tag !== undefined;
         try {
-          return await connection.call(path, message, options, isRepeatable);
+          const response = await connection.call(path, message, options, isRepeatable);
+          // The member may have lost its majority only a moment ago, and so have accepted the request.
+          if (!terms.avoidMinority || plan.isDegraded?.(response) !== true) return response;
+          next = await this.#findMajority(connection, options.timeoutMs - this.#remainingMs);
+          if (next === null || this.#remainingMs <= MIN_RETRY_MS) return response;
         } catch (cause) {
           const failure = readFailure(cause);
           const { code, outcome, message: reason } = failure.error;

@@ -30,3 +30,27 @@ test.each([
   const result = await new RegisterOperations(source, environment, '').write(null, 'k', 'v', options);
   expect([result.isDegraded, write.mock.calls]).toEqual([isInMinority, [[copies]]]);
 });
+
+test.each([
+  [true, 'strong'],
+  [false, 'eventual'],
+])('a degraded read is repeated if another member has a majority (%s)', async (hasMajority, level) => {
+  const serving = (servedLevel: number) => ({
+    call: async () =>
+      wire.ReadResponse.encode({
+        served: { level: servedLevel, reached: [], isDegraded: false },
+        isInStore: false,
+      }).finish(),
+  });
+  const source = {
+    current: () => serving(2),
+    find: async () => serving(2),
+    findMajority: async () => (hasMajority ? serving(4) : null),
+    toMemberTime: () => 0n,
+    leave: () => {},
+  };
+  const environment = { clock: systemClock, closeSignal: new AbortController().signal };
+  const options = { level: 'strong', degradeTo: 'eventual' } as const;
+  const result = await new RegisterOperations(source, environment, '').read(null, 'k', options);
+  expect([result.level, result.isDegraded]).toEqual([level, !hasMajority]);
+});

@@ -249,6 +249,8 @@ export class RegisterOperations {
       prefersMajority: level === 'strong' || (copies ?? 1) !== 1 || plan.onMinority !== undefined,
       attemptShare: level === 'strong' && degradeTo === undefined ? STRONG_ATTEMPT_SHARE : 1,
       mayDegrade: degradeTo !== undefined && (level === 'strong' || (copies !== undefined && plan.type !== 'read')),
+      ...(plan.type === 'read' &&
+        degradeTo !== undefined && { isDegraded: (response) => codec.decode(response).served?.level !== terms.level }),
       encode: (attempt, tag) =>
         encode({ ...terms, ...attempt, ...(call.hasMetOldMember && { degradeTo: 0 }) }, tag, omitsCopies()),
     });
