@@ -1,5 +1,6 @@
 /** The store for express-session on one member. The clock of the test is that of both the member and the web process. */
 import { once } from 'node:events';
+import { ClientError } from '@polder/client';
 import { RegisterStore } from '@polder/client/express-session';
 import { startCluster } from '@polder/server';
 import express from 'express';
@@ -138,6 +139,41 @@ test('a slow request of an Express application does not undo a logout', async ()
   await visit('/logout');
   mayEnd.resolve();
   expect([await slow, await visit('/user')]).toEqual(['report', '']);
+});
+
+/** Returns registers whose next writes go through the functions in `steps`, one each. */
+function intercept(...steps) {
+  const session = () => {
+    const real = registers.session();
+    const write = (...args) => (steps.shift() ?? ((send) => send()))(() => real.write(...args));
+    return { ...real, write };
+  };
+  return { ...registers, session };
+}
+
+test.each([
+  ['is lost with its member', () => Promise.reject(new ClientError('NoAnswer', 'unknown', 'The member is gone.'))],
+  ['reaches only a member that has just been cut off', async () => ({ isDegraded: true })],
+])('a save or a logout is repeated if its write %s', async (_, fault) => {
+  const onDegraded = vi.fn();
+  const createStore = () => new RegisterStore(Promise.resolve(intercept(fault)), { onDegraded });
+  await createStore().set('a', create('ann'));
+  expect((await createStore().get('a')).user).toBe('ann');
+  await createStore().destroy('a');
+  await new RegisterStore(registers).set('a', create('again'));
+  expect([await createStore().get('a'), onDegraded.mock.calls]).toEqual([null, []]);
+});
+
+test('a slow save that overtakes a later one does not end the session', async () => {
+  const store = new RegisterStore(registers);
+  const overtaken = async (send) => {
+    pass(1);
+    await store.set('a', create('fast'));
+    await store.touch('a', create('fast'));
+    return send();
+  };
+  await new RegisterStore(intercept(overtaken)).set('a', create('slow'));
+  expect((await store.get('a')).user).toBe('slow');
 });
 
 test('wrong arguments are rejected, and a failure reaches the callback', async () => {

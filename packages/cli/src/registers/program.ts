@@ -104,6 +104,8 @@ export function addRegisterCommands(program: Command, terminal: Terminal): void 
         throw error;
       }
       terminal.data(options.json ? JSON.stringify({ deleted }) : String(deleted));
+      if (deleted === 0 && !options.prefix && !options.json)
+        terminal.progress(`Register "${key}" not found. To delete the keys that begin with it, add --prefix.`);
     });
   clusterCommand(registers, 'status')
     .description('show the state of the registers on each member, and how many writes it is behind')

@@ -1,9 +1,10 @@
 /** `@polder/client/express-session`: a store for express-session on the registers (docs/guides/sessions.md). */
 import expressSession, { type SessionData, type Store } from 'express-session';
+import { isTransient } from '../registers/call.ts';
 import type { Registers } from '../registers/types.ts';
 import type { Duration } from '../store/types.ts';
 import { toMilliseconds } from '../support/duration.ts';
-import { argumentTypeError, misuseError } from '../support/error.ts';
+import { argumentTypeError, ClientError, misuseError } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';
 import { type Origin, SessionCall, type SessionOperation, type SessionSettings } from './sessions.ts';
 
@@ -25,6 +26,7 @@ export interface RegisterStoreOptions {
 type Callback<Value = void> = (error: unknown, value?: Value) => void;
 
 const DEFAULT_TTL_SECONDS = 86_400;
+const MAX_ATTEMPTS = 3;
 const VALIDATORS = {
   ttl: (value: unknown, name: string) => void (typeof value === 'function' || secondsToMs(value, name)),
   disableTouch: requireType('boolean'),
@@ -34,15 +36,16 @@ const VALIDATORS = {
 
 /** Each method takes a callback, as express-session requires, and also returns a promise. */
 export class RegisterStore extends expressSession.Store {
-  readonly #registers: Registers;
+  readonly #registers: Registers | Promise<Registers>;
   readonly #options: RegisterStoreOptions;
   readonly #settings: SessionSettings;
   /** By the object that `get` has returned, or that express-session has made of it. */
   readonly #origins = new WeakMap<object, Origin>();
 
-  constructor(registers: Registers, options: RegisterStoreOptions = {}) {
+  /** With a promise, the store can be created before `connect` has finished. Its calls then wait for that. */
+  constructor(registers: Registers | Promise<Registers>, options: RegisterStoreOptions = {}) {
     super();
-    if (typeof registers?.session !== 'function')
+    if (!(registers instanceof Promise) && typeof registers?.session !== 'function')
       throw argumentTypeError('The first argument', registers, 'store.registers', 'new RegisterStore(store.registers)');
     checkOptions('RegisterStore', options, ['prefix', 'timeout'], VALIDATORS);
     const { prefix = 'sess:', maxLifetime = '30d', timeout } = options;
@@ -62,8 +65,11 @@ export class RegisterStore extends expressSession.Store {
 
   /** Does nothing if the session was destroyed, or has reached `maxLifetime`. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
+    // The caller may change the session as soon as this method has returned.
+    const snapshot = (async (): Promise<object> => JSON.parse(JSON.stringify(session)))();
+    snapshot.catch(() => undefined);
     return this.#run('set', callback, async (call) =>
-      call.save(id, JSON.parse(JSON.stringify(session)), this.#getTtlMs(session), this.#origins.get(session)),
+      call.save(id, await snapshot, this.#getTtlMs(session), this.#origins.get(session)),
     );
   }
 
@@ -110,17 +116,33 @@ export class RegisterStore extends expressSession.Store {
     callback: Callback<Value> | undefined,
     perform: (call: SessionCall) => Promise<Value>,
   ): Promise<Value> {
-    const call = new SessionCall(this.#registers, this.#settings);
-    const result = perform(call).then((value) => {
-      if (call.isDegraded) this.#options.onDegraded?.(operation);
-      return value;
-    });
+    const result = this.#attempt(operation, perform);
     // This also handles the rejection if there is no callback, as in `request.session.destroy()`.
     result.then(
       (value) => callback?.(null, value),
       (error: unknown) => callback?.(error),
     );
     return result;
+  }
+
+  /**
+   * express-session saves after the response has begun, so the application cannot react to a failure. Unlike any write
+   * of a register, a whole call can be repeated safely: it reads first, and nothing undoes a revocation.
+   */
+  async #attempt<Value>(operation: SessionOperation, perform: (call: SessionCall) => Promise<Value>): Promise<Value> {
+    const registers = await this.#registers;
+    for (let attempt = 1; ; attempt++) {
+      const call = new SessionCall(registers, this.#settings);
+      const isLast = attempt === MAX_ATTEMPTS;
+      try {
+        const value = await perform(call);
+        if (call.hasLostMajority && !isLast) continue;
+        if (call.isDegraded) this.#options.onDegraded?.(operation);
+        return value;
+      } catch (error) {
+        if (isLast || !(error instanceof ClientError && error.outcome === 'unknown' && isTransient(error))) throw error;
+      }
+    }
   }
 
   #getTtlMs(session: SessionData): number {

@@ -43,6 +43,7 @@ export class StoredSession {
   /** When the last register with a save expires. */
   keptUntilMs = 0;
   #touch: Touch | null = null;
+  #hasOnlyCopies = true;
 
   constructor(id: string) {
     this.id = id;
@@ -54,6 +55,7 @@ export class StoredSession {
     if (name === 'touched') this.#touch = entry.json<Touch>();
     if (name === 'revoked' || name === 'touched') return;
     const save = entry.json<Save>();
+    this.#hasOnlyCopies &&= name !== 'saved';
     this.keptUntilMs = Math.max(this.keptUntilMs, save.keptUntilMs);
     if (this.save === null || (save.version - this.save.version || save.keptUntilMs - this.save.keptUntilMs) > 0)
       this.save = save;
@@ -67,8 +69,9 @@ export class StoredSession {
   /** When the session ends unless it is used again. It is 0 if there is no session. */
   get endsAtMs(): number {
     const [save, touch] = [this.save, this.#touch];
-    // A touch of a later version shows that this save is an old one, whose register has outlived the latest.
-    if (save === null || this.isRevoked || (touch !== null && touch.version > save.version)) return 0;
+    if (save === null || this.isRevoked) return 0;
+    // Such a copy has outlived a later save. Beside `saved`, a higher version only means that two saves have raced.
+    if (this.#hasOnlyCopies && touch !== null && touch.version > save.version) return 0;
     if (touch?.version === save.version) return Math.min(touch.atMs + touch.ttlMs, save.finalMs);
     // A touch that did not know the save still shows that the session was in use.
     return Math.min(Math.max(save.endsAtMs, (touch?.atMs ?? 0) + save.ttlMs), save.finalMs);

@@ -28,6 +28,8 @@ export interface SessionSettings {
 export class SessionCall {
   /** Whether any of its requests was served without a majority. */
   isDegraded = false;
+  /** Whether a write was degraded after a read that was not. Another member may still have a majority. */
+  hasLostMajority = false;
   readonly #registers: Registers;
   /** Its token orders the call's writes after what the call has read, even at a member with a slower clock. */
   readonly #session: RegisterSession;
@@ -110,7 +112,9 @@ export class SessionCall {
     const { timeout, prefix } = this.#settings;
     const options = { level: 'eventual', copies: 'majority', degradeTo: 'eventual', timeout } as const;
     const key = sessionPrefix(prefix, id) + name;
-    this.#note(await this.#session.write(key, JSON.stringify(value), { ...options, ttl: Math.max(1, ttlMs) }));
+    const result = await this.#session.write(key, JSON.stringify(value), { ...options, ttl: Math.max(1, ttlMs) });
+    this.hasLostMajority ||= result.isDegraded && !this.isDegraded;
+    this.#note(result);
   }
 }
 
