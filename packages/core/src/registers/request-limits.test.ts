@@ -13,7 +13,7 @@ const isInvalid = (request: RegisterRequest): boolean =>
     policyFor: () => 'siblings',
     hasSiblings: () => false,
     voters: [1],
-    store: { hasPlainValue: () => false },
+    store: { isLeftover: () => false },
   }) === 'InvalidRequest';
 
 test.each<[name: string, max: number, requestOf: (size: number) => RegisterRequest]>([

@@ -289,7 +289,7 @@ export function checkRequest(
   request: RegisterRequest,
   buckets: BucketPolicies & {
     readonly voters: readonly number[];
-    readonly store: { hasPlainValue(key: string): boolean };
+    readonly store: { isLeftover(key: string): boolean };
   },
 ): FailureCode | null {
   const keyOrPrefix = request.type === 'range' ? request.prefix : request.key;
@@ -307,9 +307,8 @@ export function checkRequest(
     case 'read':
       return buckets.policyFor(keyOrPrefix) === 'siblings' ? 'SiblingsOnly' : null;
     case 'write': {
-      const policy = buckets.policyFor(keyOrPrefix);
-      const isCleanup = request.value === null && policy === 'siblings' && buckets.store.hasPlainValue(keyOrPrefix);
-      return checkWrite(request, isCleanup ? 'any' : policy);
+      const isCleanup = request.value === null && buckets.store.isLeftover(keyOrPrefix);
+      return checkWrite(request, isCleanup ? 'any' : buckets.policyFor(keyOrPrefix));
     }
     default:
       return request satisfies never;

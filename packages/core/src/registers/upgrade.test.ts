@@ -127,6 +127,14 @@ describe('a change of buckets (REG28)', () => {
     expect(cluster.replica(1).status().records).toBe(0);
   });
 
+  it('lets an eventual deletion remove old siblings from a strong bucket', () => {
+    const cluster = new RegistersCluster(1, { rulesVersion: 5, buckets: CARTS });
+    cluster.runAndGetOutcome(cluster.writeSibling(1, 'cart', 'sibling'));
+    restartWith(cluster, 1, { buckets: [{ prefix: 'cart', admits: 'strong' }] });
+    cluster.runAndGetOutcome(cluster.write(1, 'cart', null, 'eventual'), 10 * SECOND);
+    expect(cluster.replica(1).status().records).toBe(0);
+  });
+
   it('is rejected for an initial key', () => {
     const cluster = new RegistersCluster(1, { rulesVersion: 5, initial: new Map([['cart', utf8('v')]]) });
     expect(() => restartWith(cluster, 1, { buckets: CARTS })).toThrow('for initial keys');
