@@ -90,7 +90,7 @@ export class Cluster extends ProcessCluster {
 
   /** Resident memory of each member. */
   residentBytes(): number[] {
-    return listPids(this).map(readResidentBytes);
+    return listPids(this).map((pid) => readResidentBytes(pid));
   }
 
   /** Disk space allocated by all members. Their files are sparse, so this is less than the sum of the file sizes. */

@@ -179,6 +179,8 @@ test('a slow save that overtakes a later one does not end the session', async ()
 test('wrong arguments are rejected, and a failure reaches the callback', async () => {
   for (const args of [[{ client: registers }], [registers, { ttl: '1h' }], [registers, { disableTTL: true }]])
     expect(() => new RegisterStore(...args)).toThrow(expect.objectContaining({ code: 'Misused' }));
-  const error = await new Promise((resolve) => new RegisterStore(registers).set('a', { cookie: {}, big: 1n }, resolve));
+  const error = await new Promise(
+    (resolve) => void new RegisterStore(registers).set('a', { cookie: {}, big: 1n }, resolve),
+  );
   expect(error).toBeInstanceOf(TypeError);
 });

@@ -74,7 +74,10 @@ export function addRegisterCommands(program: Command, terminal: Terminal): void 
       terminal.data(options.json ? JSON.stringify(response) : 'OK');
       if (!options.json) terminal.progress(describeResponse(response));
     });
-  const registers = program.command('registers').description('inspect, list and delete the registers');
+  addOperatorCommands(program.command('registers').description('inspect, list and delete the registers'), terminal);
+}
+
+function addOperatorCommands(registers: Command, terminal: Terminal): void {
   addReadOrWriteCommand(registers, 'list [prefix]')
     .description('list the registers, with the time that each has left')
     .option('--prefix <prefix>', 'list only the keys with this prefix, like the argument')

@@ -37,7 +37,7 @@ export function formatRegistersTable(rows: readonly RegistersRow[]): string {
   const headers = ['MEMBER', 'STATE', 'RECORDS', 'BEHIND', 'BACKLOG', 'STALENESS', 'CLOCK', 'AWAY', 'VECTOR'];
   const cells = rows.map(({ name, status, behind }) => {
     if (status === null) return [name, 'no answer', '-', '-', '-', '-', '-', '-', '-'];
-    const { state, records, hintBacklog, stalenessMs, clock = '-', peers, vector } = status;
+    const { state, records, hintBacklog, stalenessMs, clock, peers, vector } = status;
     const unreachablePeers = peers.filter((peer) => peer.away).map((peer) => peer.name);
     const counts = Object.entries(vector).map(([origin, count]) => `${origin}:${count}`);
     const staleness = stalenessMs === null ? 'unknown' : `${stalenessMs} ms`;
@@ -48,7 +48,7 @@ export function formatRegistersTable(rows: readonly RegistersRow[]): string {
       String(behind),
       String(hintBacklog),
       staleness,
-      clock === 'trusted' ? 'ok' : clock,
+      isWrong(clock) ? clock : 'ok',
       unreachablePeers.join(',') || '-',
       counts.join(' '),
     ];
@@ -60,13 +60,18 @@ export function formatRegistersTable(rows: readonly RegistersRow[]): string {
 export function listProblems({ name, status }: RegistersRow): string[] {
   if (status === null) return [];
   if (status.failure) return [`The registers of ${name} have failed: ${status.failure}`];
-  const { notReady, clock = 'trusted', isLogSuspect } = status;
+  const { notReady, clock, isLogSuspect } = status;
   const suspectAdvice = 'Start all members. If one is lost for good, restart this one once with --trust-log';
   return [
     ...(notReady ? [`${name} is not ready: ${notReady}.`] : []),
-    ...(clock === 'trusted' ? [] : [`The clock of ${name} is ${clock}. Set it.`]),
+    ...(isWrong(clock) ? [`The clock of ${name} is ${clock}. Set it.`] : []),
     ...(isLogSuspect ? [`${name} has a damaged log, and counts in no majority yet. ${suspectAdvice}.`] : []),
   ];
+}
+
+/** Members of 0.4.0 do not report their clock. */
+function isWrong(clock: RegistersStatus['clock']): boolean {
+  return clock === 'ahead' || clock === 'behind';
 }
 
 async function fetchRegisterStatus(url: string): Promise<RegistersStatus | null> {

@@ -1,4 +1,5 @@
 /** `@polder/client/express-session`: a store for express-session on the registers (docs/guides/sessions.md). */
+/* oxlint-disable typescript/no-misused-promises -- `Store` ignores the results, and `#run` handles their rejections. */
 import expressSession, { type SessionData, type Store } from 'express-session';
 import { isTransient } from '../registers/call.ts';
 import type { Registers } from '../registers/types.ts';

@@ -35,7 +35,7 @@ test.each([
   [true, 'strong'],
   [false, 'eventual'],
 ])('a degraded read is repeated if another member has a majority (%s)', async (hasMajority, level) => {
-  const serving = (servedLevel: number) => ({
+  const serving = (servedLevel: wire.Level) => ({
     call: async () =>
       wire.ReadResponse.encode({
         served: { level: servedLevel, reached: [], isDegraded: false },

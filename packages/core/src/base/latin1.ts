@@ -1,8 +1,8 @@
 /** Converts between bytes and strings of one-byte characters. Node's own routines are several times faster than a loop. */
 
 interface NativeLatin1 {
-  latin1Slice?(this: Uint8Array, start: number, end: number): string;
-  latin1Write?(this: Uint8Array, text: string, offset: number, length: number): number;
+  readonly latin1Slice?: (this: Uint8Array, start: number, end: number) => string;
+  readonly latin1Write?: (this: Uint8Array, text: string, offset: number, length: number) => number;
 }
 
 /** These methods accept any `Uint8Array`. Browsers lack them, and Node does not document them, so they are optional. */

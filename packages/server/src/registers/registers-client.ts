@@ -205,7 +205,11 @@ export class RegistersClient {
     const { type: _, siblings, ...rest } = response;
     return {
       ...rest,
-      siblings: siblings.map(({ tag, expiresAtMs: _, ...sibling }) => ({ ...sibling, tag: formatTag(tag) })),
+      siblings: siblings.map(({ value, tag, ttlMs }) => ({
+        value,
+        tag: formatTag(tag),
+        ...(ttlMs !== undefined && { ttlMs }),
+      })),
     };
   }
 

@@ -47,24 +47,17 @@ export function registersMethods(registers: RegistersClient | null, store: Store
     if (terms !== undefined) checkPreconditions(registers, terms);
     return registers;
   };
-  /** A client asks for readiness only when it connects. This error makes it move on. */
-  const requireCurrent = (terms: Terms | undefined): RegistersClient => {
-    const client = requireRegisters(terms);
-    if (!client.isBehindForLackOfRoom()) return client;
-    throw new RegisterError('NotServed', 'notApplied', {
-      message: `This member is not ready: ${client.whyNotReady()}.`,
-    });
-  };
+  const requireReadable = (terms?: Terms): RegistersClient => requireCurrent(requireRegisters(terms));
   return [
     defineMethod('Read', ReadRequest, ReadResponse, async ({ key, terms }, call) => {
-      const { value, tag, ...rest } = await requireCurrent(terms).read(key, toOptions(terms, call));
+      const { value, tag, ...rest } = await requireReadable(terms).read(key, toOptions(terms, call));
       const isInKvStore = value === null && (await existsInKvStore(store, key));
       return {
         served: resultMetadataToWire(rest),
         value: value ?? undefined,
         tag: tag ?? undefined,
         isInStore: isInKvStore,
-        ttlMs: ttlToWire(rest),
+        ttlMs: withWireTtl(rest).ttlMs,
       };
     }),
     defineMethod(
@@ -97,12 +90,8 @@ export function registersMethods(registers: RegistersClient | null, store: Store
       },
     ),
     defineMethod('Siblings', ReadRequest, SiblingsResponse, async ({ key, terms }, call) => {
-      const { siblings, context, ...rest } = await requireCurrent(terms).siblings(key, toOptions(terms, call));
-      return {
-        served: resultMetadataToWire(rest),
-        siblings: siblings.map((each) => ({ ...each, ttlMs: ttlToWire(each) })),
-        context,
-      };
+      const { siblings, context, ...rest } = await requireReadable(terms).siblings(key, toOptions(terms, call));
+      return { served: resultMetadataToWire(rest), siblings: siblings.map(withWireTtl), context };
     }),
     defineMethod(
       ['Range', 'RangePage'],
@@ -110,17 +99,20 @@ export function registersMethods(registers: RegistersClient | null, store: Store
       RangeResponse,
       async ({ prefix, limit, terms, cursor }, call) => {
         const options = toOptions(terms, call, { limit: limit === 0 ? undefined : limit, cursor });
-        const { entries, more, ...rest } = await requireCurrent(terms).range(prefix, options);
-        return {
-          served: resultMetadataToWire(rest),
-          entries: entries.map((each) => ({ ...each, ttlMs: ttlToWire(each) })),
-          more,
-          cursor: rest.cursor,
-        };
+        const { entries, more, ...rest } = await requireReadable(terms).range(prefix, options);
+        return { served: resultMetadataToWire(rest), entries: entries.map(withWireTtl), more, cursor: rest.cursor };
       },
     ),
     defineMethod('Status', StatusRequest, StatusResponse, async () => statusToWire(requireRegisters(), store)),
   ].flat();
+}
+
+/** Rejects a read at a member that stays behind. A client asks for readiness only when it connects. */
+function requireCurrent(registers: RegistersClient): RegistersClient {
+  if (!registers.isBehindForLackOfRoom()) return registers;
+  throw new RegisterError('NotServed', 'notApplied', {
+    message: `This member is not ready: ${registers.whyNotReady()}.`,
+  });
 }
 
 function checkPreconditions(registers: RegistersClient, { avoidMinority, notAfterMs }: Terms): void {
@@ -144,8 +136,8 @@ function defineMethod<Request, Response>(
     );
 }
 
-function ttlToWire({ ttlMs }: { readonly ttlMs?: number }): bigint | undefined {
-  return ttlMs === undefined ? undefined : BigInt(ttlMs);
+function withWireTtl<Value extends { readonly ttlMs?: number }>({ ttlMs, ...value }: Value) {
+  return { ...value, ttlMs: ttlMs === undefined ? undefined : BigInt(ttlMs) };
 }
 
 function copiesFromWire(copies: Copies | undefined): number | 'majority' | undefined {
