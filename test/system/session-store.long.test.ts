@@ -113,10 +113,11 @@ test('all, length and clear see only the live sessions of their own store, whate
   expect([await store.length(), await other.length()]).toEqual([0, 1]);
 });
 
-test('a slow request of an Express application does not undo a logout', async () => {
+/** Starts an Express application, and logs in. `visit` sends a request with the cookie of that login. */
+async function logIn(store) {
   const [started, mayEnd] = [Promise.withResolvers(), Promise.withResolvers()];
   const app = express();
-  app.use(session({ store: new RegisterStore(registers), secret: 's', resave: false, saveUninitialized: false }));
+  app.use(session({ store, secret: 's', resave: false, saveUninitialized: false }));
   app.get('/login', (request, response) => response.end((request.session.user = 'ann')));
   app.get('/logout', (request, response) => request.session.destroy(() => response.end()));
   app.get('/user', (request, response) => response.end(request.session.user));
@@ -134,6 +135,19 @@ test('a slow request of an Express application does not undo a logout', async ()
   const visit = async (path) =>
     (await fetch(url + path, { headers: { cookie: login.headers.get('set-cookie') } })).text();
   expect(await visit('/user')).toBe('ann');
+  return { visit, started, mayEnd };
+}
+
+test('a logout ends the session of its cookie, even on a side that has not seen the login', async () => {
+  const store = new RegisterStore(registers);
+  const { visit } = await logIn(store);
+  vi.spyOn(store, 'get').mockImplementationOnce((_, callback) => callback(null, null));
+  await visit('/logout');
+  expect(await visit('/user')).toBe('');
+});
+
+test('a slow request of an Express application does not undo a logout', async () => {
+  const { visit, started, mayEnd } = await logIn(new RegisterStore(registers));
   const slow = visit('/slow');
   await started.promise;
   await visit('/logout');

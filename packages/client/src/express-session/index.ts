@@ -26,8 +26,12 @@ export interface RegisterStoreOptions {
 
 type Callback<Value = void> = (error: unknown, value?: Value) => void;
 
+type Generate = (request: { readonly sessionID?: string | undefined; readonly session?: object | undefined }) => void;
+
 const DEFAULT_TTL_SECONDS = 86_400;
 const MAX_ATTEMPTS = 3;
+/** Far more than the requests that one process has in progress. */
+const MAX_MISSED_IDS = 10_000;
 const VALIDATORS = {
   ttl: (value: unknown, name: string) => void (typeof value === 'function' || secondsToMs(value, name)),
   disableTouch: requireType('boolean'),
@@ -42,6 +46,9 @@ export class RegisterStore extends expressSession.Store {
   readonly #settings: SessionSettings;
   /** By the object that `get` has returned, or that express-session has made of it. */
   readonly #origins = new WeakMap<object, Origin>();
+  /** By the ID of a new session, the ID in its request's cookie, for which `get` has found nothing. */
+  readonly #missedIds = new Map<string, string>();
+  #generate: Generate | undefined;
 
   /** With a promise, the store can be created before `connect` has finished. Its calls then wait for that. */
   constructor(registers: Registers | Promise<Registers>, options: RegisterStoreOptions = {}) {
@@ -53,6 +60,25 @@ export class RegisterStore extends expressSession.Store {
     this.#registers = registers;
     this.#options = options;
     this.#settings = { prefix, timeout, maxLifetimeMs: toMilliseconds(maxLifetime, 'The option maxLifetime') };
+  }
+
+  /** @internal */
+  get generate(): Generate | undefined {
+    return this.#generate;
+  }
+
+  /**
+   * @internal express-session sets this, and calls it to give a request a new ID. In a partition, the cookie's session may
+   * exist on the other side only, and a logout must end that one too.
+   */
+  set generate(generate: Generate) {
+    this.#generate = (request) => {
+      const missedId = request.session === undefined ? request.sessionID : undefined;
+      generate.call(this, request);
+      if (missedId === undefined || request.sessionID === undefined) return;
+      if (this.#missedIds.size >= MAX_MISSED_IDS) this.#missedIds.delete(this.#missedIds.keys().next().value as string);
+      this.#missedIds.set(request.sessionID, missedId);
+    };
   }
 
   get(id: string, callback?: Callback<SessionData | null>): Promise<SessionData | null> {
@@ -82,7 +108,10 @@ export class RegisterStore extends expressSession.Store {
   }
 
   destroy(id: string, callback?: Callback): Promise<void> {
-    return this.#run('destroy', callback, async (call) => call.revoke(await call.load(id)));
+    const ids = [this.#missedIds.get(id) ?? [], id].flat();
+    return this.#run('destroy', callback, async (call) => {
+      await Promise.all(ids.map(async (each) => call.revoke(await call.load(each))));
+    });
   }
 
   override all(callback?: Callback<(SessionData & { id: string })[]>): Promise<(SessionData & { id: string })[]> {
