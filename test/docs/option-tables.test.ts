@@ -39,7 +39,7 @@ function parseDefaults(page: string, columnHeader: string): Map<string, string> 
 
 /** Extracts the numbers and literals from a default. The table and the doc comment must agree on these. */
 function extractValues(description: string): string[] {
-  const values = description.matchAll(/\d+(?:,\d{3})*(?: MiB| s\b)?|\b(?:true|false|off)\b|(?<=^["`])[\w:]+/g);
+  const values = description.matchAll(/(?<=^["`])[\w:]+|\d+(?:,\d{3})*(?: MiB| s\b)?|\b(?:true|false|off)\b/g);
   return [...values].map(([value]) => value);
 }
 

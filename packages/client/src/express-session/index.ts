@@ -12,13 +12,13 @@ import { type Origin, SessionCall, type SessionOperation, type SessionSettings }
 export interface RegisterStoreOptions {
   /** The prefix of the store's keys. Default: `sess:`. */
   readonly prefix?: string | undefined;
-  /** How long a session lasts without a request if its cookie has no `maxAge`, in seconds. A function overrides the cookie. Default: a day. */
+  /** How long a session lasts without a request if its cookie has no `maxAge`, in seconds. A function overrides the cookie. Default: 86,400. */
   readonly ttl?: number | ((session: SessionData) => number) | undefined;
   /** Whether only saves extend a session. Default: false. */
   readonly disableTouch?: boolean | undefined;
-  /** Every session ends this long after its first save, and a logout is remembered for as long. Default: 30 days. */
+  /** Every session ends this long after its first save, and a logout is remembered for as long. Default: `30d`. */
   readonly maxLifetime?: Duration | undefined;
-  /** The time limit of each request to the registers. Default: 5 s. */
+  /** The time limit of each request to the registers. Default: `5s`. */
   readonly timeout?: Duration | undefined;
   /** Called after each operation that was served without a majority. */
   readonly onDegraded?: ((operation: SessionOperation) => void) | undefined;
