@@ -17,11 +17,14 @@ interface Silence {
 
 export class Liveness extends SerializableState {
   readonly #timing: RegisterTiming;
+  /** How long an answer may take, however long the peer was not asked before. */
+  readonly #answerUs: number;
   #silences = new Map<number, Silence>();
 
   constructor(timing: RegisterTiming) {
     super();
     this.#timing = timing;
+    this.#answerUs = Math.min(timing.exchangeUs, Math.floor(timing.awayUs / 3));
   }
 
   isAway(peer: number): boolean {
@@ -29,9 +32,8 @@ export class Liveness extends SerializableState {
   }
 
   onAsked(peer: number, nowUs: number): void {
-    const { awayUs, exchangeUs } = this.#timing;
     const silence = this.#silences.get(peer) ?? this.#begin(peer, nowUs);
-    if (!silence.isAway) silence.dueUs ??= Math.max(silence.sinceUs + awayUs, nowUs + exchangeUs);
+    if (!silence.isAway) silence.dueUs ??= Math.max(silence.sinceUs + this.#timing.awayUs, nowUs + this.#answerUs);
   }
 
   onAnswered(peer: number, nowUs: number): void {
@@ -55,7 +57,7 @@ export class Liveness extends SerializableState {
       if (silence.dueUs === null || silence.dueUs > nowUs) continue;
       // After a pause, the answer may be waiting in a socket.
       const isPostponed = !silence.wasPostponed && nowUs > silence.dueUs + this.#timing.retryUs;
-      silence.dueUs = isPostponed ? nowUs + this.#timing.exchangeUs : null;
+      silence.dueUs = isPostponed ? nowUs + this.#answerUs : null;
       silence.wasPostponed = isPostponed;
       silence.isAway = !isPostponed;
     }
