@@ -212,7 +212,7 @@ const REGISTER_BUGS: readonly ZooBug[] = [
     paper: { name: 'the Dynamo paper', url: 'https://doi.org/10.1145/1294261.1294281' },
     distractors: ['g2-reads-without-write-back', 's4-orders-by-wall-clock', 'g5-unknown-reported-as-failed'],
     guarantee: 'reads are up to date',
-    faults: 'stops',
+    faults: 'cuts',
   },
   {
     protocol: 'registers',
