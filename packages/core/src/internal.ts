@@ -10,5 +10,3 @@ export {
 export { DEFAULT_TIMING } from './consensus/timing.ts';
 export { PART_FILE } from './driver/own-snapshots.ts';
 export { INCOMING_FILE } from './driver/snapshot-install.ts';
-export { readTransaction, writeTransaction } from './kv/engine.ts';
-export { MemoryEngine } from './kv/memory-engine.ts';

@@ -5,7 +5,7 @@
 import { open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ByteReader, ByteWriter, crc32c } from '@polder/core';
-import { MemoryEngine, readTransaction, writeTransaction } from '@polder/core/internal';
+import { MemoryEngine, readTransaction, writeTransaction } from '@polder/core/kv/internal';
 import { toFatalFailure, toStoreFailure } from '../../base/system-errors.ts';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
 import { DAMAGED_STORE, isStoreName } from '../../storage/store-name.ts';

@@ -1,0 +1,3 @@
+/** What the server's search needs from the store. These names are not public, and may change in any release. */
+export { readTransaction, writeTransaction } from './engine.ts';
+export { MemoryEngine } from './memory-engine.ts';
