@@ -6,9 +6,8 @@ import { MEMBER_COUNT } from './cluster.ts';
 import type { MemberConfig, MemberOptions } from './member.ts';
 import { MEMBER_OPTIONS } from './member-options.ts';
 
-type SharedOptions = Pick<MemberOptions, 'leaseReads' | 'timing' | 'registers' | 'quotaBytes' | 'logLevel'>;
-
-export interface SimulatedClusterOptions extends SharedOptions {
+export interface SimulatedClusterOptions
+  extends Pick<MemberOptions, 'leaseReads' | 'timing' | 'registers' | 'quotaBytes' | 'logLevel'> {
   /** The number of members, which run on the hosts `polder-1`, `polder-2` and so on. Default: 3. */
   readonly members?: number;
   /** Default: "raft". */
