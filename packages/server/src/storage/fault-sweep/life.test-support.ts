@@ -39,9 +39,11 @@ export class Life {
   async run(onEnd: () => void): Promise<void> {
     try {
       await Promise.all([this.#start('a'), this.#start('b'), this.#startVictim()]);
-      // Each of the others needs the victim to register its directory, before they can serve without it.
+      // Each of the others needs the victim once, before they can serve without it.
       for (const name of ['a', 'b'])
-        await this.#retry(name, async ({ member }) => expect(member.leader()).not.toBeNull());
+        await this.#retry(name, async (subject) =>
+          expect(subject.member.leader() !== null && (subject.hasJoined?.() ?? true)).toBe(true),
+        );
       await this.#write(VICTIM);
       // The victim receives a snapshot, and then sends one: only it has the entries that b lacks.
       this.#network.cut(VICTIM);

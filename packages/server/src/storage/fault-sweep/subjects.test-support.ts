@@ -18,6 +18,8 @@ export interface Subject {
   backup?(file: string): Promise<void>;
   /** Whether a component has failed, and needs a restart of its running member. */
   hasFailed?(): boolean;
+  /** Whether its registers have joined, which in a new cluster needs every member. */
+  hasJoined?(): boolean;
 }
 
 type Options = Pick<EmbeddedOptions, 'network' | 'timing' | 'logLevel' | 'logTo'> & {
@@ -108,6 +110,7 @@ export const SUBJECTS = {
         return values;
       },
       hasFailed: () => member.registers.failure() !== null,
+      hasJoined: () => member.registers.whyNotReady() === null,
     };
   },
   async memory(options: Options): Promise<Subject> {
