@@ -70,7 +70,7 @@ export function toCallTimeoutMs({ timeout = DEFAULT_TIMEOUT_MS }: RequestOptions
   return Math.min(toTimeoutMs(timeout, 'The option timeout'), MAX_TIMEOUT_MS);
 }
 
-export interface CallPlan {
+export interface CallPlan<Response> {
   readonly method: string;
   /** What may be repeated after an unknown outcome: a read or an `update` always, a strong write with its tag. */
   readonly type: 'read' | 'update' | 'strongWrite' | 'write';
@@ -81,11 +81,12 @@ export interface CallPlan {
   /** Whether such a member answers at once, because the request has a `degradeTo`. */
   readonly mayDegrade: boolean;
   /** Tells a degraded response to a read, which is then repeated at a member with a majority, if there is one. */
-  readonly isDegraded?: (response: Uint8Array) => boolean;
+  readonly isDegraded?: (response: Response) => boolean;
   readonly encode: (
     terms: Pick<Terms, 'timeoutMs' | 'avoidMinority' | 'notAfterMs'>,
     tag: string | undefined,
   ) => Uint8Array;
+  readonly decode: (message: Uint8Array) => Response;
 }
 
 export class RegisterCall {
@@ -115,7 +116,7 @@ export class RegisterCall {
     this.#deadlineMs = environment.clock.monotonicMs() + this.#timeoutMs;
   }
 
-  send(plan: CallPlan): Promise<Uint8Array> {
+  send<Response>(plan: CallPlan<Response>): Promise<Response> {
     const path = `${SERVICE}/${plan.method}`;
     return withSpan(path, async (trace) => {
       for (let next: RegisterConnection | null = null; ; ) {
@@ -133,7 +134,7 @@ export class RegisterCall {
         const options = { timeoutMs: this.#remainingMs, signal: this.#signal, metadata: trace?.metadata };
         const isRepeatable = plan.type === 'read' || plan.type === 'update' || this.#tag !== undefined;
         try {
-          const response = await connection.call(path, message, options, isRepeatable);
+          const response = plan.decode(await connection.call(path, message, options, isRepeatable));
           // The member may have lost its majority only a moment ago, and so have accepted the request.
           if (!terms.avoidMinority || plan.isDegraded?.(response) !== true) return response;
           next = await this.#findMajority(connection, options.timeoutMs - this.#remainingMs);
@@ -146,7 +147,7 @@ export class RegisterCall {
           else if (plan.mayDegrade && !this.hasMetOldMember && reason.includes(OLD_MEMBER_REJECTION)) {
             this.hasMetOldMember = true;
             next = connection;
-          } else this.#onFailure(plan, connection, failure);
+          } else this.#onFailure(plan.type, connection, failure);
         }
       }
     });
@@ -192,7 +193,11 @@ export class RegisterCall {
   }
 
   /** Throws unless another attempt is safe, and may succeed. */
-  #onFailure({ type }: CallPlan, connection: RegisterConnection, { error, tag }: ReturnType<typeof readFailure>): void {
+  #onFailure(
+    type: CallPlan<unknown>['type'],
+    connection: RegisterConnection,
+    { error, tag }: ReturnType<typeof readFailure>,
+  ): void {
     // An attempt that ran out of time says less than the failure before it.
     if (error.code !== 'Timeout' || this.#lastError === null || type !== 'read') this.#lastError = error;
     if (type !== 'read' && error.outcome === 'unknown') this.#outcome = 'unknown';

@@ -229,7 +229,7 @@ export class RegisterOperations {
 
   async #send<Response extends Pick<wire.ReadResponse, 'served'>>(
     session: Session,
-    plan: Pick<CallPlan, 'method' | 'type'> & { readonly onMinority?: (() => void) | undefined },
+    plan: Pick<CallPlan<Response>, 'method' | 'type'> & { readonly onMinority?: (() => void) | undefined },
     codec: wire.MessageFns<Response>,
     { level = session === null ? 'eventual' : 'causal', degradeTo, copies, ...options }: RegisterWriteOptions,
     encode: (terms: wire.Terms, tag: string | undefined, omitsCopies: boolean) => Uint8Array,
@@ -244,18 +244,18 @@ export class RegisterOperations {
     const call = new RegisterCall(this.#members, this.#environment, options);
     // For a member of 0.4.0, the client does the degrading: it asks for the copies only where there is a majority.
     const omitsCopies = (): boolean => call.hasMetOldMember && call.acceptsMinority;
-    const message = await call.send({
+    const response = await call.send<Response>({
       ...plan,
       prefersMajority: level === 'strong' || (copies ?? 1) !== 1 || plan.onMinority !== undefined,
       attemptShare: level === 'strong' && degradeTo === undefined ? STRONG_ATTEMPT_SHARE : 1,
       mayDegrade: degradeTo !== undefined && (level === 'strong' || (copies !== undefined && plan.type !== 'read')),
       ...(plan.type === 'read' &&
-        degradeTo !== undefined && { isDegraded: (response) => codec.decode(response).served?.level !== terms.level }),
+        degradeTo !== undefined && { isDegraded: ({ served }) => served?.level !== terms.level }),
       encode: (attempt, tag) =>
         encode({ ...terms, ...attempt, ...(call.hasMetOldMember && { degradeTo: 0 }) }, tag, omitsCopies()),
+      decode: (message) => codec.decode(message),
     });
     if (call.acceptsMinority) plan.onMinority?.();
-    const response = codec.decode(message);
     const result = toResult(response.served as wire.Served, level, omitsCopies());
     if (session === null || result.token === null) return [response, result];
     session.token = session.token === sentToken ? result.token : mergeTokens(session.token, result.token);

@@ -4,7 +4,11 @@ import type { RegisterMemberStatus } from './types.ts';
 
 export async function fetchStatus(call: RegisterCall): Promise<RegisterMemberStatus> {
   const plan = { method: 'Status', type: 'read', attemptShare: 1, prefersMajority: false, mayDegrade: false } as const;
-  const status = StatusResponse.decode(await call.send({ ...plan, encode: () => new Uint8Array(0) }));
+  const status = await call.send({
+    ...plan,
+    encode: () => new Uint8Array(0),
+    decode: (message) => StatusResponse.decode(message),
+  });
   return {
     address: call.address,
     state: status.state,
