@@ -17,14 +17,22 @@ interface Hint {
   retransmissions: number;
 }
 
+interface PeerHints {
+  /** Hints by dot (a write's origin and sequence number), oldest first. */
+  readonly byDot: Map<string, Hint>;
+  sizeBytes: number;
+}
+
 const HINT = record<Hint>({ version: VERSION, sentUs: varint, retransmissions: varint });
+const PEER_HINTS = record<PeerHints>({
+  byDot: mapBy(({ version }: Hint) => formatDot(version), HINT),
+  sizeBytes: varint,
+});
 
 /** Hinted handoff: keeps new versions for each peer, and retransmits them until the peer acknowledges them. */
 export class Hints extends SerializableState {
   readonly #context: RegistersContext;
-  /** Hints by peer and by dot (a write's origin and sequence number), oldest first. */
-  #hints = new Map<number, Map<string, Hint>>();
-  #bytesByPeer = new Map<number, number>();
+  #hints = new Map<number, PeerHints>();
   #nextRetransmitUs = Number.POSITIVE_INFINITY;
 
   constructor(context: RegistersContext) {
@@ -34,7 +42,7 @@ export class Hints extends SerializableState {
 
   get backlog(): number {
     let backlog = 0;
-    for (const hints of this.#hints.values()) backlog += hints.size;
+    for (const hints of this.#hints.values()) backlog += hints.byDot.size;
     return backlog;
   }
 
@@ -44,37 +52,35 @@ export class Hints extends SerializableState {
 
   /** Keeps a version that was just sent to every peer. */
   add(version: Version): void {
-    for (const peer of this.#context.peers) this.#storeHint(peer, version);
-  }
-
-  #storeHint(peer: number, version: Version): void {
-    const { now, timing, limits, counters } = this.#context;
-    const hints = this.#hints.get(peer) ?? new Map<string, Hint>();
-    this.#hints.set(peer, hints);
-    if (this.backlog === 0) this.#nextRetransmitUs = now.monotonicUs + timing.retryUs;
-    if (!hints.has(formatDot(version))) this.#account(peer, sizeOfVersion(version));
-    hints.set(formatDot(version), { version, sentUs: now.monotonicUs, retransmissions: 0 });
-    const isWithin = (share: number): boolean =>
-      hints.size <= Math.ceil(limits.hints * share) && this.#account(peer, 0) <= MAX_BYTES_PER_PEER * share;
-    if (isWithin(1)) return;
-    // Several at a time, because a Map takes long to find its first entry after many deletions.
-    for (const oldest of hints.values()) {
-      if (isWithin(KEPT_SHARE)) break;
-      this.#remove(peer, oldest);
-      counters.hintsDropped++;
+    const dot = formatDot(version);
+    const sizeBytes = sizeOfVersion(version);
+    const { now, timing, peers } = this.#context;
+    if (this.backlog === 0 && peers.length > 0) this.#nextRetransmitUs = now.monotonicUs + timing.retryUs;
+    for (const peer of peers) {
+      const hints = this.#hints.get(peer) ?? { byDot: new Map<string, Hint>(), sizeBytes: 0 };
+      this.#hints.set(peer, hints);
+      if (!hints.byDot.has(dot)) hints.sizeBytes += sizeBytes;
+      hints.byDot.set(dot, { version, sentUs: now.monotonicUs, retransmissions: 0 });
+      if (!this.#isWithin(hints, 1)) this.#dropOldest(hints);
     }
   }
 
-  #remove(peer: number, { version }: Hint): void {
-    this.#hints.get(peer)?.delete(formatDot(version));
-    this.#account(peer, -sizeOfVersion(version));
+  #isWithin({ byDot, sizeBytes }: PeerHints, share: number): boolean {
+    return byDot.size <= Math.ceil(this.#context.limits.hints * share) && sizeBytes <= MAX_BYTES_PER_PEER * share;
   }
 
-  /** Adds to the size of a peer's hints, and returns the sum. */
-  #account(peer: number, sizeBytes: number): number {
-    const sum = (this.#bytesByPeer.get(peer) ?? 0) + sizeBytes;
-    this.#bytesByPeer.set(peer, sum);
-    return sum;
+  /** Several at a time, because a Map takes long to find its first entry after many deletions. */
+  #dropOldest(hints: PeerHints): void {
+    for (const oldest of hints.byDot.values()) {
+      if (this.#isWithin(hints, KEPT_SHARE)) break;
+      this.#remove(hints, oldest);
+      this.#context.counters.hintsDropped++;
+    }
+  }
+
+  #remove(hints: PeerHints, { version }: Hint): void {
+    hints.byDot.delete(formatDot(version));
+    hints.sizeBytes -= sizeOfVersion(version);
   }
 
   /** Drops the hints for removed members. */
@@ -88,7 +94,7 @@ export class Hints extends SerializableState {
     this.#nextRetransmitUs = now.monotonicUs + timing.retryUs;
     for (const [peer, hints] of this.#hints) {
       let remaining = MAX_RETRANSMIT_BATCH;
-      for (const hint of hints.values()) {
+      for (const hint of hints.byDot.values()) {
         if (remaining-- === 0) break;
         this.#retransmit(peer, hint);
       }
@@ -104,28 +110,29 @@ export class Hints extends SerializableState {
   }
 
   onPushAck(peer: number, dot: Dot): void {
-    const hint = this.#hints.get(peer)?.get(formatDot({ dot }));
-    if (hint !== undefined) this.#onDelivered(peer, hint);
+    const hints = this.#hints.get(peer);
+    const hint = hints?.byDot.get(formatDot({ dot }));
+    if (hints !== undefined && hint !== undefined) this.#onDelivered(hints, hint);
   }
 
   /** Drops the hints that the peer's version vector covers, in case their acknowledgements were lost. */
   onPeerVector(peer: number, seen: VectorClock): void {
-    for (const hint of this.#hints.get(peer)?.values() ?? []) {
+    const hints = this.#hints.get(peer);
+    if (hints === undefined) return;
+    for (const hint of hints.byDot.values()) {
       // Later hints are nearly always uncovered too, and a peer that catches up reports with every page.
       if (!coversVersion(seen, hint.version)) return;
-      this.#onDelivered(peer, hint);
+      this.#onDelivered(hints, hint);
     }
   }
 
-  #onDelivered(peer: number, hint: Hint): void {
-    this.#remove(peer, hint);
+  #onDelivered(hints: PeerHints, hint: Hint): void {
+    this.#remove(hints, hint);
     if (hint.retransmissions > 0) this.#context.counters.hintsDelivered++;
   }
 
   serializeFields(field: FieldSerializer): void {
-    const hints = mapBy(({ version }: Hint) => formatDot(version), HINT);
-    this.#hints = field(map(varint, hints), this.#hints);
-    this.#bytesByPeer = field(map(varint, varint), this.#bytesByPeer);
+    this.#hints = field(map(varint, PEER_HINTS), this.#hints);
     this.#nextRetransmitUs = field(varintOr(Number.POSITIVE_INFINITY), this.#nextRetransmitUs);
   }
 }
