@@ -123,6 +123,8 @@ interface CallLimits {
 export class VirtualProcess implements EmbeddedMember {
   /** Chooses the fault to inject into each request. */
   chooseFault: (request: MemberRequest) => Fault = () => 'none';
+  /** Each message takes `minLatencyMs`, plus a random time of up to `maxLatencyMs`. */
+  minLatencyMs = 0;
   maxLatencyMs = 0;
   /** How far the wall clock of this process is ahead of the server's. */
   skewMs = 0;
@@ -164,6 +166,15 @@ export class VirtualProcess implements EmbeddedMember {
   block(ms: number): Promise<void> {
     this.pause(ms + 1);
     return this.#clock.sleep(ms);
+  }
+
+  /** Blocks the event loop for `ms` again and again. In between, the process runs for `getGapMs()`. */
+  async blockRepeatedly(ms: number, getGapMs: () => number): Promise<never> {
+    for (;;) {
+      await this.clock.sleep(getGapMs());
+      this.pause(ms);
+      await this.#pause;
+    }
   }
 
   /** Pauses the process forever. Requests in flight may still be applied. */
@@ -285,7 +296,8 @@ export class VirtualProcess implements EmbeddedMember {
   }
 
   async #simulateLatency(): Promise<void> {
-    if (this.maxLatencyMs > 0) await this.#clock.sleep(this.#clock.random() * this.maxLatencyMs);
+    const jitterMs = this.maxLatencyMs > 0 ? this.#clock.random() * this.maxLatencyMs : 0;
+    if (this.minLatencyMs + this.maxLatencyMs > 0) await this.#clock.sleep(this.minLatencyMs + jitterMs);
   }
 }
 
