@@ -3,7 +3,7 @@ import type { Entry, Span, Store } from '../store/types.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions } from '../support/options.ts';
 import type { RecipeContext } from './shared/context.ts';
-import type { HealthProbe } from './shared/health-probe.ts';
+import { type HealthProbe, RESPONSES_PER_RECOVERY } from './shared/health-probe.ts';
 import { LatestValue } from './shared/latest-value.ts';
 import { listAndWatch, type RangeState } from './shared/list-and-watch.ts';
 
@@ -77,7 +77,8 @@ class Services extends Map<string, Entry> {
 
 /**
  * Follows registered services. An outage of the store can expire the leases even of healthy services. So after an
- * outage, no service is dropped from the list until all services have had time to register again.
+ * outage, no service is dropped from the list until it has had time to register again. That time is counted for each
+ * service, so that repeated outages cannot keep a dead one listed.
  */
 async function* followServices(
   context: RecipeContext & { readonly probe: HealthProbe },
@@ -90,22 +91,30 @@ async function* followServices(
   const states = watchStates(context, span, stopController.signal);
   let listedServices: RangeState = new Map();
   let registered = listedServices;
+  /** For each listed service whose key is gone, the probe's response count when that was noticed. */
+  let missingSince = new Map<string, number>();
   let nextState: Promise<IteratorResult<RangeState, void>> | null = null;
   probe.addKey(probeKey);
   try {
     for (;;) {
       nextState ??= states.next();
-      const areAllRegistered = listedServices.size === registered.size;
-      const recheck = areAllRegistered ? [] : [clock.sleep(RECHECK_MS, stopController.signal, true)];
+      const recheck = missingSince.size === 0 ? [] : [clock.sleep(RECHECK_MS, stopController.signal, true)];
       const change = await Promise.race([nextState, ...recheck]);
       if (change !== undefined) {
         if (change.done === true) return;
         registered = change.value;
         nextState = null;
-      } else if (probe.isRecovering) {
-        continue;
       }
-      listedServices = new Services(probe, probe.isRecovering ? listedServices : [], registered);
+      const previouslyMissing = missingSince;
+      const missingKeys = probe.isRecovering ? [...listedServices.keys()].filter((key) => !registered.has(key)) : [];
+      missingSince = new Map(
+        missingKeys
+          .map((key) => [key, previouslyMissing.get(key) ?? probe.responseCount] as const)
+          .filter(([, count]) => probe.responseCount < count + RESPONSES_PER_RECOVERY),
+      );
+      if (change === undefined && missingSince.size === previouslyMissing.size) continue;
+      const keptServices = [...missingSince.keys()].map((key) => [key, listedServices.get(key) as Entry] as const);
+      listedServices = new Services(probe, keptServices, registered);
       yield listedServices;
     }
   } finally {

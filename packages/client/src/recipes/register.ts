@@ -1,5 +1,5 @@
 import { key, put } from '../store/operations.ts';
-import type { GetResult, Lease, Registration, Store } from '../store/types.ts';
+import type { Entry, GetResult, Lease, Registration, Store } from '../store/types.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { ClientError, misuseError } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
@@ -15,7 +15,7 @@ import {
   withDeadline,
 } from './shared/context.ts';
 import { closeLease, DEFAULT_TTL_MS, grantLease } from './shared/leases.ts';
-import { listAndWatch, singleKeySpan, waitForDeletion } from './shared/list-and-watch.ts';
+import { listAndWatch, type RangeState, singleKeySpan, waitForDeletion } from './shared/list-and-watch.ts';
 import { WakeUpSignal } from './shared/wake-up-signal.ts';
 
 /** A restarted process waits for its old registration to expire. By default, it waits up to `ttl + EXPIRY_GRACE_MS`. */
@@ -58,6 +58,8 @@ class ServiceRegistration implements Registration {
   readonly #ownLeaseIds = new Set<bigint>();
   #lease: Lease | null = null;
   #json: string;
+  /** The value that was last written or found, which `#json` may be ahead of. */
+  #sentJson: string | null = null;
   #isIdTaken = false;
   readonly #pendingUpdates: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = [];
 
@@ -123,12 +125,13 @@ class ServiceRegistration implements Registration {
   /** Rewrites the entry after each `update`, and whenever the entry is changed or deleted, or its lease is lost. */
   async #maintain(): Promise<void> {
     const { signal } = this.#stopController;
-    void listAndWatch(
-      this.#context,
-      singleKeySpan(this.#key),
-      { signal, isBackground: true },
-      this.#wakeUp.notify,
-    ).catch(() => undefined);
+    // Ignoring this process's own writes saves the next `update` a round trip.
+    const onState = (state: RangeState): void => {
+      if (!this.#isOwnWrite(state.get(this.#key))) this.#wakeUp.notify();
+    };
+    void listAndWatch(this.#context, singleKeySpan(this.#key), { signal, isBackground: true }, onState).catch(
+      () => undefined,
+    );
     try {
       for (;;) {
         await this.#wakeUp.wait();
@@ -144,6 +147,10 @@ class ServiceRegistration implements Registration {
     }
   }
 
+  #isOwnWrite(entry: Entry | undefined): boolean {
+    return entry !== undefined && entry.lease === this.#lease?.id && entry.text === this.#sentJson;
+  }
+
   /** Resolves with null when the entry is written, or with the conflicting entry if it belongs to another process. */
   async #write(signal: AbortSignal): Promise<GetResult | null> {
     const { store } = this.#context;
@@ -153,12 +160,14 @@ class ServiceRegistration implements Registration {
       const readResult = await retryUntilAnswered(this.#context, signal, () => store.get(this.#key, { signal }));
       const { entry } = readResult;
       if (entry !== null && !this.#ownLeaseIds.has(entry.lease)) return readResult;
+      this.#sentJson = json;
       if (entry?.lease === lease.id && entry.text === json) return null;
       try {
         // If an earlier attempt was applied, the condition fails and the next read finds the entry.
-        await retryUntilAnswered(this.#context, signal, (limits) =>
+        const { succeeded } = await retryUntilAnswered(this.#context, signal, (limits) =>
           store.txn([key(this.#key).unchangedSince(readResult)], [put(this.#key, json, { lease })], [], limits),
         );
+        if (succeeded) return null;
       } catch (error) {
         if (!(error instanceof ClientError && error.code === 'LeaseLost')) throw error;
         this.#lease = null;

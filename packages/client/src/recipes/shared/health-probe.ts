@@ -1,25 +1,34 @@
 import { Moment } from '../../support/clock.ts';
+import { RoundTripEstimator } from '../../support/round-trip-estimator.ts';
 import type { RecipeContext } from './context.ts';
 
 const PROBE_INTERVAL_MS = 3_000;
 const STALE_AFTER_MS = 10_000;
-/** After this long without a response, the leases of healthy processes may have expired. */
-const OUTAGE_THRESHOLD_MS = 4_000;
+/** A response may always be this late without counting as an outage. */
+const MIN_TOLERATED_DELAY_MS = 1_000;
 /**
  * How long services get to register again after an outage. They retry every 2 s, and a leader may have to be elected
  * first.
  */
 const RECOVERY_MS = 10_000;
+/** This many responses take longer than `RECOVERY_MS`, not counting the outages between them. */
+export const RESPONSES_PER_RECOVERY = Math.ceil(RECOVERY_MS / PROBE_INTERVAL_MS) + 1;
 
 /**
  * Tracks whether the store is reachable, meaning that some member responds and has a leader. The probe polls a single
  * key, even if the program watches many.
  */
 export class HealthProbe {
+  responseCount = 0;
   readonly #context: RecipeContext;
   /** Reference counts by key, because several watchers may add the same key. */
   readonly #refCounts = new Map<string, number>();
+  /** How much later than `PROBE_INTERVAL_MS` one response follows another, because of the link and the event loop. */
+  readonly #delays = new RoundTripEstimator();
+  /** When the last answered probe was sent. */
   #lastResponse: Moment;
+  /** When the last response arrived. */
+  #silentSince: Moment;
   /** When the last outage ended. */
   #recoveredAt: Moment | null = null;
   #isRunning = false;
@@ -27,6 +36,7 @@ export class HealthProbe {
   constructor(context: RecipeContext) {
     this.#context = context;
     this.#lastResponse = new Moment(context.clock);
+    this.#silentSince = this.#lastResponse;
   }
 
   get isStoreReachable(): boolean {
@@ -35,10 +45,13 @@ export class HealthProbe {
 
   /** True during and shortly after an outage. A leased key may then be missing although its owner is still alive. */
   get isRecovering(): boolean {
-    return (
-      this.#lastResponse.elapsedMs() > OUTAGE_THRESHOLD_MS ||
-      (this.#recoveredAt !== null && this.#recoveredAt.elapsedMs() < RECOVERY_MS)
-    );
+    return this.#isInOutage || (this.#recoveredAt !== null && this.#recoveredAt.elapsedMs() < RECOVERY_MS);
+  }
+
+  /** Whether the next response is so late that the leases of healthy processes may have expired. */
+  get #isInOutage(): boolean {
+    const thresholdMs = PROBE_INTERVAL_MS + MIN_TOLERATED_DELAY_MS + this.#delays.timeoutMs;
+    return this.#silentSince.elapsedMs() > Math.min(thresholdMs, STALE_AFTER_MS);
   }
 
   /** Starts probing if necessary. The program must have permission to read `key`. */
@@ -57,6 +70,7 @@ export class HealthProbe {
   async #run(): Promise<void> {
     const { store, clock, closeSignal } = this.#context;
     this.#isRunning = true;
+    this.#silentSince = new Moment(clock);
     for (;;) {
       await clock.sleep(PROBE_INTERVAL_MS, closeSignal, true);
       const [key] = this.#refCounts.keys();
@@ -64,12 +78,22 @@ export class HealthProbe {
       const sentAt = new Moment(clock);
       try {
         await store.get(key, { timeout: PROBE_INTERVAL_MS });
-        if (this.#lastResponse.elapsedMs() > OUTAGE_THRESHOLD_MS) this.#recoveredAt = new Moment(clock);
-        this.#lastResponse = sentAt;
+        this.#onResponse(sentAt);
       } catch {
         // `#lastResponse` keeps ageing, so `isStoreReachable` turns false if the failures continue.
       }
     }
     this.#isRunning = false;
+  }
+
+  #onResponse(sentAt: Moment): void {
+    const now = new Moment(this.#context.clock);
+    const silenceMs = this.#silentSince.elapsedMs();
+    if (this.#isInOutage) this.#recoveredAt = now;
+    // A long outage or pause says nothing about the usual delay.
+    if (silenceMs < STALE_AFTER_MS) this.#delays.addSample(Math.max(0, silenceMs - PROBE_INTERVAL_MS));
+    this.#lastResponse = sentAt;
+    this.#silentSince = now;
+    this.responseCount++;
   }
 }

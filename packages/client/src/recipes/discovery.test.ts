@@ -1,0 +1,71 @@
+import { expect, test } from 'vitest';
+import type { VirtualProcess } from '../testing/virtual-server.ts';
+import { startVirtualStore } from '../testing/virtual-store.ts';
+
+const SECOND = 1_000;
+
+/** Registers one instance, and follows its service from another process. */
+async function startService() {
+  const { store, client: caller, connect, ...world } = startVirtualStore();
+  const instance = connect();
+  const registration = await instance.store.register('api', 'a', '');
+  const seen: { services: ReadonlyMap<string, unknown> & { isOld?: boolean } } = { services: new Map() };
+  void (async () => {
+    for await (const services of store.follow({ prefix: 'services/api/' })) seen.services = services;
+  })();
+  await world.clock.sleep(SECOND);
+  expect(seen.services.size).toBe(1);
+  return { ...world, caller, instance: instance.client, registration, seen };
+}
+
+test.each<[string, (caller: VirtualProcess) => unknown]>([
+  ['a round trip of 700 ms', (caller) => Object.assign(caller, { minLatencyMs: 350 })],
+  ['a round trip of 1.5 s', (caller) => Object.assign(caller, { minLatencyMs: 750 })],
+  ['an event loop that blocks for 2 s', (caller) => void caller.blockRepeatedly(2 * SECOND, () => 300)],
+])('a caller with %s drops a closed instance without a grace period', async (_, impair) => {
+  const { clock, caller, registration, seen } = await startService();
+  impair(caller);
+  await clock.sleep(60 * SECOND);
+  await registration.close();
+  await clock.sleep(3 * SECOND);
+  expect(seen.services.size).toBe(0);
+});
+
+test('repeated outages of a caller do not keep a dead instance listed', async () => {
+  const { clock, caller, instance, seen } = await startService();
+  instance.kill();
+  for (let outage = 0; outage < 6; outage++) {
+    caller.partition();
+    await clock.sleep(12 * SECOND);
+    caller.heal();
+    await clock.sleep(6 * SECOND);
+  }
+  expect(seen.services.size).toBe(0);
+});
+
+test('an instance that alone loses the cluster is dropped after its ttl, and returns when it reconnects', async () => {
+  const { clock, instance, seen } = await startService();
+  instance.partition();
+  await clock.sleep(11 * SECOND);
+  expect([seen.services.size, seen.services.isOld]).toEqual([0, false]);
+  instance.heal();
+  await clock.sleep(5 * SECOND);
+  expect(seen.services.size).toBe(1);
+});
+
+test('a change of leader keeps a dead instance listed for another ttl', async () => {
+  const { clock, server, instance, seen } = await startService();
+  instance.kill();
+  await clock.sleep(8 * SECOND);
+  server.changeLeader();
+  await clock.sleep(9 * SECOND);
+  expect(seen.services.size).toBe(1);
+  await clock.sleep(2 * SECOND);
+  expect(seen.services.size).toBe(0);
+});
+
+test('consecutive updates of a registration succeed with a round trip of 2 s', async () => {
+  const { instance, registration } = await startService();
+  instance.minLatencyMs = SECOND;
+  for (const value of [1, 2, 3]) await expect(registration.update(value)).resolves.toBeUndefined();
+});
