@@ -224,7 +224,7 @@ export class Dispatcher<T> {
     ]);
     for (const [index, claim] of claims.entries())
       if (jobs[index] === null) this.onJobEnded({ claim, outcome: { type: 'remove' } });
-    this.#startJobs(jobs.filter((job) => job !== null));
+    await this.#startJobs(jobs.filter((job) => job !== null));
   }
 
   #onTooLarge({ acks, candidates, unrecordedStarts }: Round): void {
@@ -235,14 +235,18 @@ export class Dispatcher<T> {
     this.#scale.reset();
   }
 
-  #startJobs(jobs: readonly ClaimedJob[]): void {
+  async #startJobs(jobs: readonly ClaimedJob[]): Promise<void> {
     if (this.#permits?.isExpired === true) {
       for (const claim of jobs) this.onJobEnded({ claim, outcome: { type: 'requeue', nextEntry: claim.entry } });
       this.#permits.recordUsage(0);
       return;
     }
     this.#slots.add(jobs);
-    this.#permits?.recordUsage(jobs.length);
+    if (this.#permits === null) return;
+    // A job that waited for the event loop to turn could start after its permit has expired, so it is claimed again.
+    const releasedCount = this.#slots.releasePrefetched();
+    this.#permits.recordUsage(jobs.length - releasedCount);
+    if (releasedCount > 0) await this.#scope.context.clock.sleep(0);
   }
 }
 

@@ -3,13 +3,13 @@
  * job waits for a permit.
  */
 
-import { type Reservation, SharedRateLimit } from '../recipes/rate-limit.ts';
+import { PermitReserver, type Reservation } from '../recipes/permit-reserver.ts';
 import { revokeInBackground } from '../recipes/shared/leases.ts';
 import { del, put } from '../store/operations.ts';
 import type { WorkerScope } from './maintenance-task.ts';
 
-/** How long a permit stays usable after it was requested. */
-const PERMIT_VALIDITY_MS = 5_000;
+/** How long a permit stays usable after it was requested, at least. A claim takes several round trips. */
+const MIN_VALIDITY_MS = 5_000;
 
 /**
  * Number of time slices per rate limit period. A worker records all permits of one slice under one key, so that a high
@@ -32,7 +32,7 @@ export interface QueueRate {
 export class JobPermits {
   readonly #scope: WorkerScope;
   readonly #periodMs: number;
-  readonly #limiter: SharedRateLimit;
+  readonly #reserver: PermitReserver;
   readonly #onFailed: (error: unknown) => void;
   #reservation: Reservation | null = null;
   #slice: Slice | null = null;
@@ -44,18 +44,18 @@ export class JobPermits {
   constructor(scope: WorkerScope, { limit, perMs }: QueueRate, onFailed: (error: unknown) => void) {
     this.#scope = scope;
     this.#periodMs = perMs;
-    this.#limiter = new SharedRateLimit(
+    this.#reserver = new PermitReserver(
       scope.context,
       `${scope.keys.root}permits/${perMs}`,
       limit,
       perMs,
-      PERMIT_VALIDITY_MS + perMs / SLICES_PER_PERIOD,
+      MIN_VALIDITY_MS + perMs / SLICES_PER_PERIOD,
     );
     this.#onFailed = onFailed;
   }
 
   get isExpired(): boolean {
-    return this.#reservation !== null && this.#reservation.requestedAt.elapsedMs() > PERMIT_VALIDITY_MS;
+    return this.#reservation !== null && !this.#reserver.mayUse(this.#reservation);
   }
 
   /** Returns how many jobs may be claimed now. If the result is 0, `onReserved` is called once permits are reserved. */
@@ -121,7 +121,7 @@ export class JobPermits {
     const { signal } = this.#scope;
     this.#isReserving = true;
     try {
-      this.#reservation = await this.#limiter.reserve(() => Math.max(1, this.#wantedCount), signal);
+      this.#reservation = await this.#reserver.reserve(() => Math.max(1, this.#wantedCount), signal);
       if (signal.aborted) this.recordUsage(0);
     } catch (error) {
       if (!signal.aborted) this.#onFailed(error);

@@ -155,10 +155,12 @@ export class Slots<T> {
       if (jobs.includes(heldJob.job)) this.#unrecordedStarts.delete(heldJob);
   }
 
-  releasePrefetched(): void {
-    if (!this.hasPrefetched) return;
-    this.#sampleCount = 0;
-    for (const { job } of this.#prefetched.splice(0)) this.#release(job);
+  /** Returns the number of released jobs. */
+  releasePrefetched(): number {
+    const released = this.#prefetched.splice(0);
+    if (released.length > 0) this.#sampleCount = 0;
+    for (const { job } of released) this.#release(job);
+    return released.length;
   }
 
   async drain(): Promise<void> {

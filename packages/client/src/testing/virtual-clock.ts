@@ -1,5 +1,6 @@
 import type { Clock } from '../support/clock.ts';
 // The client imports these modules lazily. Preload them, so that virtual time does not advance during the file reads.
+import '../recipes/permit-reserver.ts';
 import '../recipes/schedule/cron.ts';
 import '../recipes/schedule/schedule.ts';
 import '../queue/control.ts';
