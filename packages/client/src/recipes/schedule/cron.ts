@@ -9,7 +9,7 @@ import { TimeZone } from './time-zone.ts';
 const CLOCK_CHECK_MS = 60_000;
 /**
  * If the last run's timestamp is further in the future than this, the clock that set it was wrong, and the timestamp is
- * ignored.
+ * ignored, unless the next occurrence by this process's clock is the one that ran last.
  */
 const MAX_CLOCK_SKEW_MS = 3_600_000;
 
@@ -26,7 +26,9 @@ export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
     startsImmediately: false,
     msUntilNextRun: (nowMs) => nextRunAfter(nowMs) - nowMs,
     waitUntilDue: async (lastRunMs, clock, signal) => {
-      const dueMs = nextRunAfter(lastRunMs > clock.wallMs() + MAX_CLOCK_SKEW_MS ? clock.wallMs() : lastRunMs);
+      const nowMs = clock.wallMs();
+      const isIgnored = lastRunMs > nowMs + MAX_CLOCK_SKEW_MS && nextRunAfter(nextRunAfter(nowMs)) <= lastRunMs;
+      const dueMs = nextRunAfter(isIgnored ? nowMs : lastRunMs);
       // Keep sleeping until the due time has really passed. If a run started slightly early, the same occurrence would
       // become due again.
       while (!signal.aborted && clock.wallMs() < dueMs) {

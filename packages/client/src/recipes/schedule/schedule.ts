@@ -21,6 +21,8 @@ const FIRST_RETRY_MS = 1_000;
  * consider the next run due.
  */
 const UNFINISHED = 0;
+/** A leader whose clock is further behind the last run than this lets the other processes go first. */
+const TOLERATED_SKEW_MS = 10_000;
 
 /**
  * Additional schedule state. This is stored under a separate key, because older releases expect the main key to hold
@@ -62,6 +64,7 @@ export async function schedule(
     while (!stopController.signal.aborted) {
       const acquireOptions = { signal: stopController.signal, ttlMs, value: '', allowsUnleasedKeys: true };
       await campaign(context, runner.key, (term) => runner.serve(term), acquireOptions);
+      if (runner.hasSteppedDown) continue;
       if (runner.failure === null) return;
       report(runner.failure.error);
       // During the backoff another process can take over, in case the failure is specific to this process.
@@ -110,11 +113,15 @@ class ScheduleRunner {
   readonly #detailsKey: string;
   /** The failure of this process's last run. */
   failure: { readonly error: unknown } | null = null;
+  /** Whether the last term ended because this process's clock is behind the last run. */
+  hasSteppedDown = false;
   readonly #context: RecipeContext;
   readonly #timetable: Timetable;
   readonly #work: (run: ScheduledRun) => unknown;
   readonly #report: (error: unknown) => void;
   #retryCount = 0;
+  /** The time of the last run for which this process has stepped down. */
+  #steppedDownForMs: number | null = null;
 
   constructor(
     context: RecipeContext,
@@ -131,12 +138,13 @@ class ScheduleRunner {
     this.#work = work;
   }
 
-  /** Runs the schedule during one leadership term. Returns when the term is over or a run has failed. */
+  /** Runs the schedule during one leadership term. Returns when it is over, a run has failed, or to step down. */
   async serve(term: Ownership): Promise<void> {
     const { clock } = this.#context;
     const { signal } = term;
     const { definition, startsImmediately } = this.#timetable;
     this.failure = null;
+    this.hasSteppedDown = false;
     let hasBackedOff = false;
     while (!signal.aborted) {
       const { lastRunMs, details } = await this.#readState(signal);
@@ -148,6 +156,13 @@ class ScheduleRunner {
         continue;
       }
       const isUnfinished = lastRunMs === null || !(lastRunMs > UNFINISHED);
+      // By its own clock, this process would repeat due times or wait for hours. If leadership returns without a run in
+      // between, no process has a better clock.
+      if (!isUnfinished && lastRunMs > clock.wallMs() + TOLERATED_SKEW_MS && lastRunMs !== this.#steppedDownForMs) {
+        this.#steppedDownForMs = lastRunMs;
+        this.hasSteppedDown = true;
+        return;
+      }
       const lostAttempts = isUnfinished ? (details?.lostAttempts ?? 0) : 0;
       if (lostAttempts > 0 && !hasBackedOff) {
         this.#report(lostRunError(lostAttempts));
@@ -158,7 +173,8 @@ class ScheduleRunner {
       const dueMs = isUnfinished
         ? (details?.dueMs ?? clock.wallMs())
         : await this.#timetable.waitUntilDue(lastRunMs, clock, signal);
-      const startedMs = clock.wallMs();
+      // An unfinished run may have become due by a clock that is ahead of this one.
+      const startedMs = Math.max(dueMs, clock.wallMs());
       const attempt = { dueMs, lostAttempts: lostAttempts + 1, token: term.token };
       if (!(await this.#writeState(term, UNFINISHED, attempt))) await this.#waitAfterLostTerm(signal);
       else if (await this.#run(term, dueMs)) await this.#recordCompletion(term, startedMs, attempt);
