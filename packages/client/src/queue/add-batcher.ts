@@ -2,7 +2,13 @@
  * The line in which all adds of one store wait. Concurrent adds share a transaction. No add is sent before the earlier
  * ones of its group or id have ended (Q5 in SPEC.md).
  */
-import { abortError, type RecipeContext, unlessAborted, withDeadline } from '../recipes/shared/context.ts';
+import {
+  abortError,
+  getRoundTrips,
+  type RecipeContext,
+  unlessAborted,
+  withDeadline,
+} from '../recipes/shared/context.ts';
 import type { Transaction } from '../store/types.ts';
 import { ClientError, type ErrorCode } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
@@ -14,6 +20,9 @@ import type { SortKeyGenerator } from './sort-keys.ts';
 import { MAX_BATCH_BYTES } from './transactions.ts';
 
 const DEFAULT_TIMEOUT_MS = 5_000;
+/** On a slow link, the default timeout grows to this many round trips. An add with `replace` needs the most. */
+const TIMEOUT_ROUND_TRIPS = 10;
+const MAX_DEFAULT_TIMEOUT_MS = 30_000;
 /** Errors that one job can cause, but that fail the whole batch. */
 const SINGLE_JOB_ERRORS: readonly ErrorCode[] = ['TooLarge', 'PermissionDenied', 'Misused'];
 const MAX_BATCHES_IN_FLIGHT = 2;
@@ -121,12 +130,15 @@ export class AddBatcher {
   async #enforceTimeout(add: PendingAdd): Promise<void> {
     const { clock } = this.#context;
     const { call, controller } = add;
-    const progressMs = (): number => Math.min(add.sentAtMs ?? Number.POSITIVE_INFINITY, this.#lastCommitMs);
+    const calledAtMs = clock.monotonicMs();
+    const progressMs = (): number =>
+      Math.max(calledAtMs, Math.min(add.sentAtMs ?? Number.POSITIVE_INFINITY, this.#lastCommitMs));
     let remainingMs = call.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     do {
       await clock.sleep(remainingMs, controller.signal);
       if (controller.signal.aborted) return;
-      remainingMs = progressMs() + DEFAULT_TIMEOUT_MS - clock.monotonicMs();
+      const neededMs = Math.min(MAX_DEFAULT_TIMEOUT_MS, TIMEOUT_ROUND_TRIPS * getRoundTrips(this.#context).timeoutMs);
+      remainingMs = progressMs() + Math.max(DEFAULT_TIMEOUT_MS, neededMs) - clock.monotonicMs();
     } while (call.timeoutMs === undefined && remainingMs > 0);
     controller.abort(new ClientError('Timeout', 'unknown', `No member responded in time. ${OUTCOME_UNKNOWN_ADVICE}`));
   }

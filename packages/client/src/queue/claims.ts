@@ -19,6 +19,7 @@ import {
   type JobEntry,
   jobExists,
   parseObject,
+  putEntry,
   putNewSortKey,
   putWaiting,
   toStoredFields,
@@ -134,8 +135,12 @@ export function requeue(
   error?: string,
 ): Operation {
   const claimedEntry = claim.entry;
-  const operations = [putWaiting(keys, error === undefined ? newEntry : { ...newEntry, hasError: true })];
-  if (newEntry.sortKey !== claimedEntry.sortKey) operations.push(putNewSortKey(keys, newEntry));
+  const entry: JobEntry = error === undefined ? newEntry : { ...newEntry, hasError: true };
+  // A job that keeps its sort key has been due already. It must not wait again for a worker whose clock is behind.
+  const operations =
+    entry.sortKey === claimedEntry.sortKey
+      ? [putEntry(keys.lane(entry.priority), entry)]
+      : [putWaiting(keys, entry), putNewSortKey(keys, entry)];
   if (error !== undefined) operations.push(put(`${keys.errors}${claimedEntry.job}`, error));
   const isNotReplaced = key(replacedKey(claim.claimList.key, claim.position)).isAbsent();
   return when([jobExists(keys, claimedEntry), isNotReplaced], operations, [

@@ -3,6 +3,7 @@ import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
+import { RoundTripEstimator } from '../../support/round-trip-estimator.ts';
 
 /**
  * The state that all recipes of one store share. A recipe is a higher-level feature built on the basic key-value calls,
@@ -61,6 +62,15 @@ const RECOVERY_BY_CODE: Readonly<Partial<Record<ErrorCode, 'transient' | 'needsO
 const FIRST_ATTEMPT_TIMEOUT_MS = 2_500;
 const MAX_ATTEMPT_TIMEOUT_MS = 20_000;
 
+const roundTripsByStore = new WeakMap<BasicStore, RoundTripEstimator>();
+
+/** Returns the response times of the store's successful attempts in `retryUntilAnswered`. */
+export function getRoundTrips({ store }: RecipeContext): RoundTripEstimator {
+  const roundTrips = roundTripsByStore.get(store) ?? new RoundTripEstimator();
+  roundTripsByStore.set(store, roundTrips);
+  return roundTrips;
+}
+
 /** Whether to retry a request that failed with this error. */
 export function isRetryable(
   error: unknown,
@@ -84,7 +94,11 @@ export async function retryUntilAnswered<T>(
   for (let timeout = FIRST_ATTEMPT_TIMEOUT_MS; ; timeout = Math.min(MAX_ATTEMPT_TIMEOUT_MS, timeout * 2)) {
     if (signal.aborted) throw abortError(signal);
     try {
-      return await call({ signal, timeout });
+      const sentAtMs = context.clock.monotonicMs();
+      const response = await call({ signal, timeout });
+      // The cap keeps a pause of this process from counting as a round trip.
+      getRoundTrips(context).addSample(Math.min(timeout, context.clock.monotonicMs() - sentAtMs));
+      return response;
     } catch (error) {
       if (signal.aborted) throw abortError(signal);
       if (!isRetryable(error, context)) throw error;
