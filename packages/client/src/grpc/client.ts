@@ -75,8 +75,8 @@ export class GrpcClient {
   }
 
   /**
-   * Connects to a server. Throws a GrpcError (`unavailable`, `neverSent`) if no trusted server responds within
-   * `timeoutMs`. Omit `tls` for plaintext, or pass `{}` to trust Node's CAs.
+   * Connects to a server. Throws a GrpcError (`unavailable`, `neverSent`) if no trusted server responds. Each of the
+   * handshakes of TCP, TLS and HTTP/2 takes a round trip, and gets `timeoutMs`. Omit `tls` for plaintext, or pass `{}` to trust Node's CAs.
    */
   static connect(host: string, port: number, timeoutMs: number, tls?: ClientCredentials): Promise<GrpcClient> {
     return new Promise((resolve, reject) => {
@@ -87,14 +87,28 @@ export class GrpcClient {
         settings: { initialWindowSize: STREAM_WINDOW_BYTES, enablePush: false },
         maxSessionMemory: MAX_SESSION_MEMORY_MB,
       });
-      const fail = (cause: Error): void => {
+      let timer: NodeJS.Timeout | undefined;
+      const stopTimer = (): void => {
         clearTimeout(timer);
+        timer = undefined;
+      };
+      const restartTimer = (): void => {
+        stopTimer();
+        const onTimeout = (): void => {
+          if (timer === ownTimer) fail(new Error(`no response within ${timeoutMs} ms`));
+        };
+        const ownTimer = setTimeout(() => runAfterPendingIo(onTimeout), timeoutMs);
+        timer = ownTimer;
+      };
+      const fail = (cause: Error): void => {
+        stopTimer();
         session.destroy();
         const text = `cannot connect to ${host}:${port}: ${describeConnectFailure(cause, tls)}`;
         const mayBeUntrusted = cause instanceof ClosedByServerError && tls?.cert !== undefined;
         reject(new GrpcError(GrpcCode.unavailable, text, { neverSent: true, mayBeUntrusted, cause }));
       };
-      const timer = setTimeout(() => fail(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
+      restartTimer();
+      socket.once('connect', restartTimer).once('secureConnect', restartTimer);
       session.on('error', fail);
       // Listen on the socket too, because the session gets no event if the server closes the connection after the
       // client's part of the handshake.
@@ -102,7 +116,7 @@ export class GrpcClient {
       // Wait for the server's SETTINGS frame, which proves that the server is running and speaks HTTP/2. An open
       // connection is no proof, because the kernel accepts connections even for a paused process.
       session.once('remoteSettings', () => {
-        clearTimeout(timer);
+        stopTimer();
         session.setMaxListeners(0);
         session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
         resolve(new GrpcClient(session, authority));

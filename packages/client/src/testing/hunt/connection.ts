@@ -30,7 +30,11 @@ const UNRESPONSIVE_TIMEOUT_MS = 2_000;
 
 type Response<Type extends KvResponse['type']> = Extract<KvResponse, { type: Type }>;
 
-export class VirtualConnection implements Pick<MemberConnection, 'call' | 'stream' | 'invalidateToken'> {
+export class VirtualConnection
+  implements Pick<MemberConnection, 'call' | 'stream' | 'invalidateToken' | 'responseTimeoutMs'>
+{
+  /** There is no other member to fail over to. */
+  readonly responseTimeoutMs = Number.POSITIVE_INFINITY;
   /** Returns the error with which the server rejects a method, or null if the method should run. */
   getRejection: (method: string) => GrpcError | null = () => null;
   readonly #process: VirtualProcess;

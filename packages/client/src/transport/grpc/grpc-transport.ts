@@ -52,7 +52,10 @@ export class GrpcTransport extends RemoteTransport {
 
   lease({ ttlSeconds, keepAlive }: LeaseOptions): Promise<Lease> {
     return requestLease({ clock: this.#clock, keepAlive, signal: this.closeSignal }, () =>
-      grantLease({ sender: this.#leaseRequestSender, failover: this.#streamConnections }, ttlSeconds),
+      grantLease(
+        { sender: this.#leaseRequestSender, failover: this.#streamConnections, clock: this.#clock },
+        ttlSeconds,
+      ),
     );
   }
 }

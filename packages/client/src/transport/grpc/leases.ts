@@ -5,7 +5,9 @@ import {
   LeaseKeepAliveResponse,
   LeaseRevokeRequest,
 } from '../../generated/etcdserverpb/rpc.ts';
+import { runAfterPendingIo } from '../../grpc/client.ts';
 import type { Grant } from '../../lease.ts';
+import type { Clock } from '../../support/clock.ts';
 import { ClientError } from '../../support/error.ts';
 import type { RequestSender } from '../remote/calls.ts';
 import { classifyOrRethrow } from '../remote/failure.ts';
@@ -21,14 +23,15 @@ interface LeaseContext {
   /** Sends requests over the connection for watches and leases. */
   readonly sender: RequestSender;
   readonly failover: Failover;
+  readonly clock: Clock;
 }
 
-export async function grantLease({ sender, failover }: LeaseContext, ttlSeconds: number): Promise<Grant> {
+export async function grantLease({ sender, failover, clock }: LeaseContext, ttlSeconds: number): Promise<Grant> {
   const request = LeaseGrantRequest.encode({ TTL: BigInt(ttlSeconds), ID: 0n }).finish();
   // Send the grant as a 'read', so that it is retried. That is safe, because an orphaned lease simply expires.
   const response = LeaseGrantResponse.decode(await sender.call('read', '/etcdserverpb.Lease/LeaseGrant', request, {}));
   const { ID: id } = response;
-  const keepAlive = new KeepAliveCalls(id, failover);
+  const keepAlive = new KeepAliveCalls(id, failover, clock);
   return {
     id,
     ttlMs: Number(response.TTL) * 1_000,
@@ -45,34 +48,54 @@ export async function grantLease({ sender, failover }: LeaseContext, ttlSeconds:
   };
 }
 
+interface UnansweredKeepAlive {
+  readonly connection: MemberConnection;
+  readonly sentAtMs: number;
+  hasFailed: boolean;
+}
+
 /** Sends a lease's keep-alives, each on its own stream. */
 class KeepAliveCalls {
   readonly #request: Uint8Array;
   readonly #failover: Failover;
-  /** The connection on which the last keep-alive is still unanswered, or null. */
-  #awaitedConnection: MemberConnection | null = null;
+  readonly #clock: Clock;
+  /** The oldest unanswered keep-alive on the connection that was used last. */
+  #unanswered: UnansweredKeepAlive | null = null;
 
-  constructor(id: bigint, failover: Failover) {
+  constructor(id: bigint, failover: Failover, clock: Clock) {
     this.#request = LeaseKeepAliveRequest.encode({ ID: id }).finish();
     this.#failover = failover;
+    this.#clock = clock;
   }
 
   /** Resolves with the TTL in milliseconds, or 0 if there is no such lease. */
   async send(signal: AbortSignal): Promise<number> {
-    if (this.#awaitedConnection !== null)
-      this.#failover.failOver(this.#awaitedConnection, 'the member did not respond to a keep-alive');
+    const previous = this.#unanswered;
+    if (previous !== null && (await this.#isLost(previous)))
+      this.#failover.failOver(previous.connection, 'the member did not respond to a keep-alive');
     const connection = await this.#failover.getConnection(signal);
-    this.#awaitedConnection = connection;
+    if (this.#unanswered?.connection !== connection)
+      this.#unanswered = { connection, sentAtMs: this.#clock.monotonicMs(), hasFailed: false };
+    const unanswered = this.#unanswered;
     try {
       const limits = { timeoutMs: KEEP_ALIVE_TIMEOUT_MS, signal };
       const response = await connection.call('/etcdserverpb.Lease/LeaseKeepAlive', this.#request, limits, false);
-      this.#awaitedConnection = null;
+      this.#unanswered = null;
       return Number(LeaseKeepAliveResponse.decode(response).TTL) * 1_000;
     } catch (error) {
+      unanswered.hasFailed = true;
       // After an authentication error, the next keep-alive should log in to the same member again instead of failing
       // over.
-      if (classifyOrRethrow(error).remedy === 'newLogin') this.#awaitedConnection = null;
+      if (classifyOrRethrow(error).remedy === 'newLogin') this.#unanswered = null;
       throw error;
     }
+  }
+
+  /** A slow link or a blocked event loop is no reason to fail over: a new connection costs several round trips. */
+  async #isLost(keepAlive: UnansweredKeepAlive): Promise<boolean> {
+    if (keepAlive.hasFailed) return true;
+    if (this.#clock.monotonicMs() - keepAlive.sentAtMs <= keepAlive.connection.responseTimeoutMs) return false;
+    await new Promise<void>((resolve) => runAfterPendingIo(resolve));
+    return this.#unanswered === keepAlive;
   }
 }

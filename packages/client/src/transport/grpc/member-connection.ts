@@ -9,14 +9,15 @@ import {
   WatchRequest,
   WatchResponse,
 } from '../../generated/etcdserverpb/rpc.ts';
-import { GrpcClient } from '../../grpc/client.ts';
+import { GrpcClient, runAfterPendingIo } from '../../grpc/client.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
+import { RoundTripEstimator } from '../../support/round-trip-estimator.ts';
 import type { Certificates, User } from '../remote/connect-options.ts';
 import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';
 import type { Endpoint } from './endpoints.ts';
 
-/** How long a request may go unanswered before the member's health is probed. It is also the probe's timeout. */
+/** How long a request may go unanswered before the member's health is probed. It is also the probe's shortest timeout. */
 const PROBE_AFTER_MS = 1_000;
 const CONNECT_TIMEOUT_MS = 2_000;
 const LOGIN_TIMEOUT_MS = 5_000;
@@ -58,6 +59,8 @@ export class MemberConnection {
   readonly #grpc: GrpcClient;
   readonly #options: DialOptions;
   readonly #anonymousMetadata: Metadata;
+  /** Measured with member lists, which a member returns without asking its peers. */
+  readonly #roundTrips = new RoundTripEstimator();
   #login: Promise<Metadata> | null = null;
   #healthCheck: Promise<string | null> | null = null;
   #isRetired = false;
@@ -91,6 +94,11 @@ export class MemberConnection {
 
   get isUsable(): boolean {
     return !this.#grpc.closed && !this.#grpc.isFull && !this.#isRetired;
+  }
+
+  /** The time after which a response is later than this link explains. */
+  get responseTimeoutMs(): number {
+    return this.#roundTrips.timeoutMs;
   }
 
   onClosed(listener: (reason: Error | null) => void): void {
@@ -158,7 +166,10 @@ export class MemberConnection {
     try {
       const request = MemberListRequest.encode({ linearizable: false }).finish();
       const metadata = await this.#getAuthMetadata();
+      const sentAtMs = performance.now();
       const response = await this.#grpc.call('/etcdserverpb.Cluster/MemberList', request, { timeoutMs, metadata });
+      // Anything beyond the timeout was a pause of this process.
+      this.#roundTrips.addSample(Math.min(timeoutMs, performance.now() - sentAtMs));
       const { header, members } = MemberListResponse.decode(response);
       this.clusterId = header?.clusterId ?? 0n;
       this.addresses = members.flatMap(({ clientURLs }) => clientURLs);
@@ -183,7 +194,7 @@ export class MemberConnection {
     const value = { ...WatchCreateRequest.decode(EMPTY_BYTES), key: FIRST_KEY };
     const request = WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish();
     const timeoutController = new AbortController();
-    const timer = setTimeout(() => timeoutController.abort(), CONNECT_TIMEOUT_MS);
+    const timer = setTimeout(() => runAfterPendingIo(() => timeoutController.abort()), CONNECT_TIMEOUT_MS);
     let [reason, cause]: [string, unknown] = ['it does not say which cluster it belongs to', undefined];
     try {
       for await (const response of this.#grpc.stream('/etcdserverpb.Watch/Watch', request, {
@@ -246,7 +257,7 @@ export class MemberConnection {
   async #probe(): Promise<string | null> {
     const bytesBeforeProbe = this.#grpc.bytesReceived;
     try {
-      await this.refreshMembers(PROBE_AFTER_MS);
+      await this.refreshMembers(Math.max(PROBE_AFTER_MS, this.responseTimeoutMs));
       return null;
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
