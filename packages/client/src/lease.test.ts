@@ -156,3 +156,15 @@ test('when the store closes, the lease is lost but not revoked', async () => {
   await clock.sleep(60_000);
   expect([sendTimesMs, getRevokeCount()]).toEqual([[], 0]);
 });
+
+test('`close` succeeds if the response arrived while the event loop was blocked', async () => {
+  clock = new VirtualClock();
+  const revoke = async (): Promise<void> => {
+    await clock.sleep(1);
+    clock.jump(3_000);
+    // Overdue timers fire before the response is read.
+    await clock.sleep(1);
+  };
+  const lease = keepLease({ id: 1n, ttlMs: 10_000, clock, renew: async () => 10_000, revoke });
+  await expect(lease.close()).resolves.toBeUndefined();
+});

@@ -16,6 +16,8 @@ const RETRY_FRACTION = 1 / 10;
  */
 const VALID_FRACTION = 9 / 10;
 const CLOSE_TIMEOUT_MS = 2_000;
+/** The timeout is slept in steps. A blocked event loop then uses up only one, and the response is read after it. */
+const CLOSE_TIMEOUT_STEPS = 4;
 
 /** Creates the error for a lost lease. `reason` is a clause such as "it was revoked". */
 type LossErrorFactory = (reason: string) => Error;
@@ -128,11 +130,14 @@ class ManagedLease implements Lease {
   async #revoke(): Promise<void> {
     const { revoke, closeTimeoutMs = CLOSE_TIMEOUT_MS } = this.#options;
     const revokeController = new AbortController();
-    const timedOut = this.#clock.sleep(closeTimeoutMs, revokeController.signal).then(() => {
+    const timeOut = async (): Promise<void> => {
+      for (let step = 0; step < CLOSE_TIMEOUT_STEPS; step++)
+        await this.#clock.sleep(closeTimeoutMs / CLOSE_TIMEOUT_STEPS, revokeController.signal);
       if (revokeController.signal.aborted) return;
       const text = `No member responded within ${closeTimeoutMs / 1_000} s. The lease will expire by itself.`;
       throw new ClientError('NoAnswer', 'unknown', text);
-    });
+    };
+    const timedOut = timeOut();
     try {
       await Promise.race([revoke(revokeController.signal), timedOut]);
     } finally {
