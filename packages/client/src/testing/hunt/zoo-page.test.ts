@@ -5,7 +5,7 @@
  *   npx polder zoo --json > zoo.json
  *   POLDER_ZOO=zoo.json npm run commands
  *
- * The seeds of client bugs are entered by hand, and checked by `hunt.long.test.ts` and `queue/search.long.test.ts`.
+ * The seeds of client bugs are entered by hand, and checked by `hunt.long.test.ts` and each `search.long.test.ts`.
  */
 
 import { readFileSync } from 'node:fs';
@@ -16,6 +16,7 @@ import { extractTestTitles, listRepositoryPaths, mentionsId, readRepoFile, root 
 import { expect, test } from 'vitest';
 import { PITFALLS } from '../../../../../test/repository/pitfalls.ts';
 import { RECIPE_BUGS } from './bugs.ts';
+import { LASTING_BUGS } from './lasting/bugs.ts';
 import { QUEUE_BUGS } from './queue/bugs.ts';
 
 const PAGE = 'packages/core/src/verification/protocols/zoo/README.md';
@@ -62,7 +63,7 @@ function buildRows(): string[][] {
     ['**Bugs without a rule**'],
     ...rowsForRule(undefined),
     ['**Bugs of clients**'],
-    ...RECIPE_BUGS.map((bug) => row(bug, DETECTION_LABELS.general)),
+    ...[...RECIPE_BUGS, ...LASTING_BUGS].map((bug) => row(bug, DETECTION_LABELS.general)),
     ['**Bugs of the job queue**'],
     ...QUEUE_BUGS.map((bug) => row(bug, DETECTION_LABELS.general)),
   ];
@@ -113,7 +114,7 @@ disk stalls or repairs.
 Two bugs are not in the zoo, because no schedule is known in which they do harm: counting a late durability notification for an entry that was
 replaced (R19; disk writes finish in order), and counting an acknowledgement from an earlier term.
 
-The ${RECIPE_BUGS.length} client bugs are counted separately. They are in programs that use \`@polder/client\`, or in a modified client.
+The ${RECIPE_BUGS.length + LASTING_BUGS.length} client bugs are counted separately. They are in programs that use \`@polder/client\`, or in a modified client.
 Most have occurred in real client libraries. \`npm run hunt:client\` runs \`polder hunt\` on the client's scenarios:
 
 \`\`\`

@@ -27,11 +27,13 @@ export class Auditor {
   readonly #simulation: Simulation;
   readonly #model: Model;
   readonly #safety: SafetyChecker;
+  readonly #maxAckDelayMs: number;
 
   constructor(simulation: Simulation, model: Model, safety: SafetyChecker) {
     this.#simulation = simulation;
     this.#model = model;
     this.#safety = safety;
+    this.#maxAckDelayMs = MAX_ACK_DELAY_MS + simulation.delayMs(8);
   }
 
   /**
@@ -85,7 +87,7 @@ export class Auditor {
     const { workers, graceUntilMs } = this.#model;
     const liveWorkers = workers.filter(({ state }) => state === 'working' || state === 'stopping');
     const isSteady = liveWorkers.every(
-      ({ state, startedMs }) => state === 'working' && startedMs < simulation.nowMs - MAX_ACK_DELAY_MS,
+      ({ state, startedMs }) => state === 'working' && startedMs < simulation.nowMs - this.#maxAckDelayMs,
     );
     if (!isSteady || simulation.nowMs < graceUntilMs) return;
     this.#expectFields('A gauge', { workers: readGauge('workers') }, { workers: liveWorkers.length });
@@ -167,7 +169,7 @@ export class Auditor {
     const mustBeAcked =
       lastAttempt?.endedMs != null &&
       isFaultFreeAttempt(lastAttempt) &&
-      lastAttempt.endedMs < this.#simulation.nowMs - MAX_ACK_DELAY_MS;
+      lastAttempt.endedMs < this.#simulation.nowMs - this.#maxAckDelayMs;
     if (mustBeAcked && lastAttempt.outcome === 'done')
       throw violation(`has succeeded, but is listed as ${listing.state}`);
     job.stored = 'yes';

@@ -15,6 +15,7 @@ const UNUSUAL_PAYLOADS: readonly unknown[] = [
   'x'.repeat(3_000),
 ];
 const MAX_BATCH = 8;
+const TRANSACT_TIMEOUT_MS = 5_000;
 /** How many times a failed add is retried if the job has an id. */
 const MAX_RETRIES = 3;
 
@@ -109,13 +110,18 @@ export class Producer {
   async #addInTransaction(count: number): Promise<void> {
     const { store, queue } = this.#process;
     const jobs = this.#createBatch(count, 'transact');
+    // A transaction's timeout covers all its requests, so a program on a slow link must raise it.
+    const timeout = TRANSACT_TIMEOUT_MS + this.#simulation.delayMs(2 * count + 4);
     const isRolledBack = this.#simulation.random.chance(0.15);
     const rollbackError = new Error('The program rolls its transaction back.');
     const transact = (): Promise<void> =>
-      store.transact(async (transaction) => {
-        for (const job of jobs) await queue.add(job.value, { ...toAddOptions(job), transaction });
-        if (isRolledBack) throw rollbackError;
-      });
+      store.transact(
+        async (transaction) => {
+          for (const job of jobs) await queue.add(job.value, { ...toAddOptions(job), transaction, timeout });
+          if (isRolledBack) throw rollbackError;
+        },
+        { timeout },
+      );
     if (!isRolledBack) return void (await this.#trackAdd(jobs, true, transact));
     for (const job of jobs) job.stored = 'no';
     await transact().catch(() => undefined);

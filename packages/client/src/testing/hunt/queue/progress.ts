@@ -12,6 +12,12 @@ const SAMPLE_INTERVAL_MS = 200;
 /** The longest time that Q8 lets a ready job wait while a worker is idle. */
 const MAX_READY_MS = 2_000;
 /**
+ * The round trips or blocks of the event loop that a lasting condition adds to `MAX_READY_MS` and `TURNAROUND_MS`. A
+ * start may include a worker's registration, and claims that it loses to other workers.
+ */
+const DELAYS_PER_START = 16;
+const DELAYS_PER_TURNAROUND = 12;
+/**
  * A slot of a worker or group counts as free only this long after its last attempt ended. That allows eight round trips
  * to refill it.
  */
@@ -111,8 +117,9 @@ export class ProgressChecker {
     const simulation = this.#simulation;
     const { nowMs } = simulation;
     const [job] = wait.jobs as readonly [ModelJob];
-    const isOverdue = Math.max(wait.sinceMs, wait.lastClaimedMs) < nowMs - MAX_READY_MS;
-    const allowedWaitMs = isOverdue ? MAX_READY_MS : MAX_READY_MS + MAX_PREFETCHED_MS;
+    const maxReadyMs = MAX_READY_MS + simulation.delayMs(DELAYS_PER_START);
+    const isOverdue = Math.max(wait.sinceMs, wait.lastClaimedMs) < nowMs - maxReadyMs;
+    const allowedWaitMs = isOverdue ? maxReadyMs : maxReadyMs + MAX_PREFETCHED_MS;
     const idleWorkers = wait.sinceMs < nowMs - allowedWaitMs ? this.#findFreeWorkers(nowMs - allowedWaitMs) : [];
     const isExcused = this.#quarantineSamples.some(
       ({ atMs, jobCount }) => atMs >= nowMs - allowedWaitMs && jobCount >= idleWorkers.length,
@@ -193,7 +200,7 @@ export class ProgressChecker {
   }
 
   #countBusySlots(attempts: readonly Attempt[]): number {
-    const fromMs = this.#simulation.nowMs - TURNAROUND_MS;
+    const fromMs = this.#simulation.nowMs - TURNAROUND_MS - this.#simulation.delayMs(DELAYS_PER_TURNAROUND);
     return attempts.filter(({ endedMs }) => endedMs === null || endedMs > fromMs).length;
   }
 

@@ -12,6 +12,7 @@ import { Operator } from './operator.ts';
 import { Producer } from './producer.ts';
 import { ProgressChecker } from './progress.ts';
 import { SafetyChecker } from './safety.ts';
+import { randomLastingSettings, randomSettings } from './settings.ts';
 import { Simulation, Violation } from './simulation.ts';
 import { WorkerPool } from './workers.ts';
 
@@ -29,8 +30,21 @@ const MAX_WRITES_PER_JOB_OR_ATTEMPT = 30;
 
 /** Creates the scenario that checks the job queue against its specification. */
 export function queueScenario(injection: BugInjection = {}): Scenario<ProgramTypes> {
-  return clientScenario('job queue', 'Q10', (environment) => {
-    const simulation = new Simulation(environment, injection);
+  return createScenario('job queue', injection, randomSettings);
+}
+
+/** Like `queueScenario`, but under a condition that never ends. */
+export function lastingQueueScenario(): Scenario<ProgramTypes> {
+  return createScenario('job queue under lasting conditions', {}, randomLastingSettings);
+}
+
+function createScenario(
+  name: string,
+  injection: BugInjection,
+  createSettings: typeof randomSettings,
+): Scenario<ProgramTypes> {
+  return clientScenario(name, 'Q10', (environment) => {
+    const simulation = new Simulation(environment, injection, createSettings);
     return new Run(simulation).run().catch((error: unknown) => simulation.fail(error));
   });
 }
@@ -147,7 +161,7 @@ class Run {
       if (isBusy || simulation.nowMs < model.graceUntilMs + POLL_MS) continue;
       const pendingJobs = [...(await this.#auditor.takeSnapshot()).keys()].filter(({ isPending }) => isPending);
       const [first] = pendingJobs;
-      if (first === undefined) return clock.sleep(CLEANUP_MS);
+      if (first === undefined) return clock.sleep(CLEANUP_MS + simulation.delayMs(8));
       const slowestClockMs = clock.wallMs() - settings.maxSkewMs;
       const dueInMs = Math.max(...pendingJobs.map(({ latestDueMs }) => latestDueMs)) - slowestClockMs;
       if (dueInMs > MAX_IDLE_MS && simulation.nowMs > lastProgressMs + 3_000) {

@@ -33,7 +33,7 @@ export class SafetyChecker {
     const { replacedMs } = job;
     if (
       replacedMs !== null &&
-      attempt.startedMs > replacedMs + MAX_REPLACE_DELAY_MS &&
+      attempt.startedMs > replacedMs + MAX_REPLACE_DELAY_MS + this.#simulation.delayMs(2) &&
       attempt.worker.process.isFaultFreeSince(replacedMs) &&
       !job.mayHaveResetAttempts
     )
@@ -56,7 +56,8 @@ export class SafetyChecker {
   checkEnd(attempt: Attempt): void {
     const { job, startedMs, handle } = attempt;
     if (job.cancelConfirmedMs === null || !isFaultFreeAttempt(attempt)) return;
-    if (this.#simulation.nowMs < Math.max(startedMs, job.cancelConfirmedMs) + MAX_CANCEL_DELAY_MS) return;
+    const maxDelayMs = MAX_CANCEL_DELAY_MS + this.#simulation.delayMs(2);
+    if (this.#simulation.nowMs < Math.max(startedMs, job.cancelConfirmedMs) + maxDelayMs) return;
     attempt.hasUsedSignal = true;
     if (!handle.signal.aborted) this.#reportViolation('Q4', job, 'was cancelled, but its signal is not aborted');
   }

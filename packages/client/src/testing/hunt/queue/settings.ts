@@ -3,7 +3,9 @@
  * because some features mask bugs in others (Groce et al., "Swarm Testing", 2012).
  */
 import { DEFAULT_LIMITS } from '@polder/core/kv';
+import { DEFAULT_TTL_MS } from '../../../recipes/shared/leases.ts';
 import type { Priority } from '../../../store/types.ts';
+import { type Condition, randomCondition } from '../conditions.ts';
 import type { Random } from './random.ts';
 
 export const HOUR_MS = 3_600_000;
@@ -61,6 +63,8 @@ export interface Settings {
   readonly features: readonly Feature[];
   /** If empty, the run has no fault phase. */
   readonly faults: readonly FaultType[];
+  /** A condition that lasts for the whole run, including the quiet phase. */
+  readonly condition?: Condition;
   readonly faultPhaseMs: number;
   readonly quietPhaseMs: number;
   /**
@@ -181,6 +185,22 @@ export function randomSettings(random: Random): Settings {
     };
   }
   return settings;
+}
+
+/** Returns settings with a lasting condition instead of a fault phase, and with the default `ttl`. */
+export function randomLastingSettings(random: Random): Settings {
+  const settings = randomSettings(random);
+  // The operator has a process too.
+  const condition = randomCondition(random, settings.producers + 1 + settings.workers.length);
+  return {
+    ...settings,
+    condition,
+    faults: [],
+    faultPhaseMs: 0,
+    quietPhaseMs: 4 * settings.quietPhaseMs,
+    ttlMs: DEFAULT_TTL_MS,
+    maxSkewMs: condition.type === 'wrongClock' ? Math.abs(condition.skewMs) : 0,
+  };
 }
 
 /**

@@ -4,11 +4,12 @@ import type { BasicStore, Lease, Queue, Store } from '../../../store/types.ts';
 import type { Clock } from '../../../support/clock.ts';
 import { embeddedStore } from '../../../transport/in-process/in-process.ts';
 import { type VirtualProcess, VirtualServer } from '../../virtual-server.ts';
+import { applyCondition, maxDelayMs } from '../conditions.ts';
 import { VirtualConnection } from '../connection.ts';
 import { describeError, type Environment, type HostClock } from '../environment.ts';
 import { type BugInjection, storeWithBug } from '../world.ts';
 import { Random } from './random.ts';
-import { type Feature, randomSettings, type Settings } from './settings.ts';
+import { type Feature, type Settings } from './settings.ts';
 
 export const QUEUE_NAME = 'mail';
 /** Number of trace lines in the message of a violation. */
@@ -93,11 +94,11 @@ export class Simulation {
   readonly #environment: Environment;
   readonly #trace: { readonly atMs: number; readonly text: string; readonly subject: TraceSubject | null }[] = [];
 
-  constructor(environment: Environment, injection: BugInjection) {
+  constructor(environment: Environment, injection: BugInjection, createSettings: (random: Random) => Settings) {
     this.#environment = environment;
     this.clock = environment.clock;
     this.random = new Random(this.clock);
-    this.settings = randomSettings(this.random);
+    this.settings = createSettings(this.random);
     environment.log(JSON.stringify(this.settings));
     this.server = new VirtualServer(this.clock);
     this.server.maxRequestBytes = this.settings.maxRequestBytes;
@@ -114,6 +115,12 @@ export class Simulation {
     return this.clock.monotonicMs();
   }
 
+  /** Returns the time that the run's lasting condition may add to a sequence of `count` requests or timers. */
+  delayMs(count: number): number {
+    const { condition } = this.settings;
+    return condition === undefined ? 0 : count * maxDelayMs(condition);
+  }
+
   hasFeature(feature: Feature): boolean {
     return this.settings.features.includes(feature);
   }
@@ -124,10 +131,11 @@ export class Simulation {
   }
 
   spawn(role: string): ClientProcess {
-    const { maxLatencyMs, maxSkewMs } = this.settings;
+    const { maxLatencyMs, maxSkewMs, condition } = this.settings;
     const host = this.server.connect();
     host.maxLatencyMs = maxLatencyMs;
-    host.skewMs = this.random.between(-maxSkewMs, maxSkewMs);
+    if (condition === undefined) host.skewMs = this.random.between(-maxSkewMs, maxSkewMs);
+    else applyCondition(condition, host, this.processes.length, this.random);
     const process = new ClientProcess(`${role}${this.processes.length}`, host, this.settings, this.#injection);
     this.processes.push(process);
     if (host.skewMs !== 0) this.log(`the clock of ${process.name} is off by ${host.skewMs} ms`);

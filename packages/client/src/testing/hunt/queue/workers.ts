@@ -101,7 +101,7 @@ export class WorkerPool {
   async stopAll(): Promise<void> {
     const simulation = this.#simulation;
     for (const worker of this.activeWorkers) simulation.runInBackground(this.stop(worker, 'signal'));
-    const deadlineMs = simulation.nowMs + MAX_SLOW_JOB_MS + STOP_TIMEOUT_MS;
+    const deadlineMs = simulation.nowMs + MAX_SLOW_JOB_MS + STOP_TIMEOUT_MS + simulation.delayMs(10);
     for (;;) {
       await simulation.clock.sleep(200);
       const stuckWorker = this.#model.workers.find(({ state }) => state === 'stopping');
@@ -119,7 +119,7 @@ export class WorkerPool {
     process.host.kill();
     process.faultyUntilMs = Number.POSITIVE_INFINITY;
     for (const attempt of worker.attempts) this.#endAttempt(attempt, 'killed');
-    this.#model.extendGracePeriod(this.#simulation.settings.ttlMs + EXPIRY_MARGIN_MS);
+    this.#model.extendGracePeriod(this.#simulation.settings.ttlMs + EXPIRY_MARGIN_MS + this.#simulation.delayMs(1));
   }
 
   async #work(worker: ModelWorker, signal: AbortSignal): Promise<void> {
