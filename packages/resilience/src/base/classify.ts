@@ -1,4 +1,5 @@
 /** Classifies errors and responses: was the work executed, can a retry help, and is the target at fault? */
+import type { BodyFailure } from '../pipeline/body-verdict.ts';
 import type { Call } from '../pipeline/call.ts';
 import { classifyConnectionError, isBadJson, isInvalidRequest, mentionsLostConnection } from './connection-error.ts';
 import { classifyDatabaseError } from './database-error.ts';
@@ -195,10 +196,25 @@ const VERDICTS = { healthy: 'success', failing: 'failure', noEvidence: 'ignored'
 export function getVerdict(call: Call, depth: number, isFailure: OutcomePredicate | undefined): Verdict {
   if (!call.ok && call.isCancelledFromOutside(depth)) {
     // An outer cancellation counts against the target only if it is a timeout that fired after the work had started.
-    const timedOut = isResilienceError(call.error) && call.error.code === 'TIMEOUT';
-    return timedOut && call.hasStarted ? 'failure' : 'ignored';
+    return isTimeout(call.error) && call.hasStarted ? 'failure' : 'ignored';
   }
-  const outcome = call.outcome();
+  return judgeOutcome(call.outcome(), isFailure);
+}
+
+/** Like `getVerdict`, for the end of a response body. */
+export function getBodyVerdict(failure: BodyFailure | null, isFailure: OutcomePredicate | undefined): Verdict {
+  if (failure === null) return 'success';
+  if (failure.isCancelled) return isTimeout(failure.error) ? 'failure' : 'ignored';
+  return judgeOutcome({ ok: false, error: failure.error }, isFailure);
+}
+
+/** Whether the reason for an abort is a time limit: that of a policy, of a call, or of `AbortSignal.timeout`. */
+export function isTimeout(reason: unknown): boolean {
+  if (isResilienceError(reason)) return reason.code === 'TIMEOUT';
+  return (reason as { readonly name?: unknown } | null | undefined)?.name === 'TimeoutError';
+}
+
+function judgeOutcome(outcome: Outcome<unknown>, isFailure: OutcomePredicate | undefined): Verdict {
   if (isFailure?.(outcome)) return 'failure';
   if (outcome.ok) return 'success';
   if (isFailure !== undefined) return isTargetResponse(outcome.error) ? 'success' : 'ignored';

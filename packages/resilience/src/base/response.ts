@@ -15,8 +15,14 @@ export function getFailedStatus(value: unknown): number | undefined {
   return typeof code === 'number' && (code >= 500 || code === 408 || code === 425 || code === 429) ? code : undefined;
 }
 
-function isResponse(value: unknown): boolean {
-  return Object.prototype.toString.call(value) === '[object Response]';
+export function isResponse(value: unknown): value is object {
+  return (value as { readonly [Symbol.toStringTag]?: unknown } | null | undefined)?.[Symbol.toStringTag] === 'Response';
+}
+
+/** Returns the `body` of a result. For a response, it bypasses `watchBody`, which creates a stream at first access. */
+export function getOriginalBody(result: object): unknown {
+  const isOverridden = isResponse(result) && 'body' in Object.getPrototypeOf(result);
+  return Reflect.get(isOverridden ? Object.getPrototypeOf(result) : result, 'body', result);
 }
 
 // ── sharing a response ─────────────────────────────────────────────────────────────────────────────────────────
@@ -40,10 +46,8 @@ const EXTRA_PROPERTIES = ['url', 'redirected', 'type'] as const;
 /** Whether the value is a response with a body that nobody has begun to read. */
 export function isUnreadResponse(value: unknown): value is UnreadResponse {
   if (!isResponse(value)) return false;
-  const { body, bodyUsed } = value as {
-    readonly body?: { readonly locked?: unknown } | null;
-    readonly bodyUsed?: unknown;
-  };
+  const { bodyUsed } = value as { readonly bodyUsed?: unknown };
+  const body = getOriginalBody(value) as { readonly locked?: unknown } | null | undefined;
   return bodyUsed === false && body !== null && body?.locked !== true;
 }
 
@@ -126,14 +130,15 @@ function readRetryAfter(subject: unknown, platform: Pick<Platform, 'unixMs'>): n
   const responseHeaders = headers ?? (response as { headers?: unknown } | undefined)?.headers;
   const value = getHeader(responseHeaders, 'retry-after');
   if (value === undefined) return undefined;
-  if (/^\d+$/.test(value)) return Number(value) * 1_000;
+  // The standard allows only whole seconds, but real APIs send decimals.
+  if (/^(\d+(\.\d*)?|\.\d+)$/.test(value)) return Math.round(Number(value) * 1_000);
   const retryAtMs = parseHttpDate(value);
   if (retryAtMs === undefined) return undefined;
   const sentAtMs = parseHttpDate(getHeader(responseHeaders, 'date') ?? '') ?? platform.unixMs?.();
   return sentAtMs === undefined ? undefined : Math.max(0, retryAtMs - sentAtMs);
 }
 
-function getHeader(headers: unknown, name: string): string | undefined {
+export function getHeader(headers: unknown, name: string): string | undefined {
   if (typeof headers !== 'object' || headers === null) return undefined;
   const { get } = headers as { get?: unknown };
   const value: unknown =

@@ -83,7 +83,7 @@ export const NO_PERMIT = -1;
 
 interface Probe {
   readonly permit: number;
-  readonly expiresMs: number;
+  expiresMs: number;
 }
 
 const NUMERIC_RULES = [
@@ -113,6 +113,8 @@ export class BreakerCore {
   #lastSerial = 0;
   #epoch = 0;
   #consecutiveFailures = 0;
+  /** The consecutive failures that the latest success ended. */
+  #interruptedFailures = 0;
   #consecutiveSlow = 0;
   /**
    * The failures that opened the breaker, plus the probes that have failed since. Unused while the breaker is closed.
@@ -198,6 +200,26 @@ export class BreakerCore {
     if (this.#state === 'half-open') this.#settleProbe(now, permit, verdict, durationMs);
   }
 
+  /** @internal Keeps a probe from expiring; its holder must settle it. Returns false if `permit` is no probe's. */
+  holdProbe(permit: number): boolean {
+    const probe = this.#probes.find((each) => each.permit === permit);
+    if (probe !== undefined) probe.expiresMs = Infinity;
+    return probe !== undefined;
+  }
+
+  /** @internal Replaces a success that was recorded in `epoch` with a failure. */
+  reviseSuccess(now: number, epoch: number): void {
+    this.#lastFailureMs = now;
+    if (this.#state !== 'closed' || epoch !== this.#epoch) return;
+    this.#consecutiveFailures += this.#interruptedFailures + 1;
+    this.#interruptedFailures = 0;
+    this.#updateFastPath();
+    const { window } = this.rules;
+    window?.advance(now);
+    if (window?.reviseSuccess?.() !== true) window?.record(now, true, false);
+    this.#openIfTripped(now);
+  }
+
   /** Estimates the time until a call will be admitted. */
   retryAfterMs(now: number): number {
     switch (this.#state) {
@@ -272,15 +294,18 @@ export class BreakerCore {
   #recordCall(now: number, hasFailed: boolean, durationMs: number): void {
     const { rules } = this;
     const isSlow = durationMs >= rules.slowAfterMs;
-    if (!hasFailed) this.#consecutiveFailures = 0;
-    else this.#consecutiveFailures++;
+    if (!hasFailed) this.#interruptedFailures = this.#consecutiveFailures;
+    this.#consecutiveFailures = hasFailed ? this.#consecutiveFailures + 1 : 0;
     this.#consecutiveSlow = isSlow ? this.#consecutiveSlow + 1 : 0;
     this.fastPath.heedsSuccess = rules.window !== null || this.#consecutiveFailures > 0;
     rules.window?.record(now, hasFailed, isSlow);
     // Only a failed or slow call can trip the breaker.
-    if (!hasFailed && !isSlow) return;
+    if (hasFailed || isSlow) this.#openIfTripped(now);
+  }
+
+  #openIfTripped(now: number): void {
     const reason = this.#tripReason(now);
-    if (reason === null || rules.mode === 'forced-closed') return;
+    if (reason === null || this.rules.mode === 'forced-closed') return;
     this.#outageFailures = reason === 'failures' ? this.#consecutiveFailures : this.failures(now);
     this.#open(now, reason);
   }
@@ -337,6 +362,7 @@ export class BreakerCore {
 
   #clearCounts(): void {
     this.#consecutiveFailures = 0;
+    this.#interruptedFailures = 0;
     this.#consecutiveSlow = 0;
     this.#probes = [];
     this.#probeSuccesses = 0;

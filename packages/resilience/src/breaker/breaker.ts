@@ -1,4 +1,4 @@
-import { getVerdict, type Verdict } from '../base/classify.ts';
+import { getBodyVerdict, getVerdict, type Verdict } from '../base/classify.ts';
 import { createReleaseHandle, Listeners, type ReleaseHandle } from '../base/listeners.ts';
 import {
   checkCallback,
@@ -13,7 +13,10 @@ import {
   withDefaults,
 } from '../base/options.ts';
 import type { OutcomePredicate } from '../base/outcome.ts';
+import type { WatchedBody } from '../base/watched-body.ts';
+import { onBodyVerdict } from '../pipeline/body-verdict.ts';
 import type { Call } from '../pipeline/call.ts';
+import type { Context } from '../pipeline/context.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import {
   ADMITTED,
@@ -23,6 +26,7 @@ import {
   PROPAGATE,
   type Stage,
 } from '../pipeline/stage.ts';
+import { AwaitedBodies } from './awaited-bodies.ts';
 import {
   type BreakerChange,
   BreakerCore,
@@ -142,6 +146,8 @@ export interface BreakerInspection extends Readonly<Record<string, unknown>> {
 
 export class Breaker extends Policy {
   readonly core: BreakerCore;
+  /** @internal */
+  readonly awaitedBodies = new AwaitedBodies();
   readonly #isFailure: OutcomePredicate | undefined;
   readonly #listeners = new Listeners<BreakerChange>();
   /** Built once, because rejecting must be cheap. */
@@ -224,8 +230,33 @@ export class Breaker extends Policy {
   /** @internal Returns the call's verdict, and remembers the last failure. */
   classifyCall(call: Call, depth: number): Verdict {
     const verdict = getVerdict(call, depth, this.#isFailure);
-    if (verdict === 'failure') this.#lastFailure = call.ok ? call.value : call.error;
+    if (verdict === 'failure') this.#noteFailure(call.ok ? call.value : call.error);
     return verdict;
+  }
+
+  /** @internal Settles the permit of a successful call when its response body ends. */
+  settleAfterBody(body: WatchedBody, context: Context | null, permit: number, durationMs: number): void {
+    const { core, runtime } = this;
+    const isProbe = core.holdProbe(permit);
+    let epoch = permit;
+    const presumeSuccess = onBodyVerdict(body, context, (failure, isRevision) => {
+      let verdict: Verdict = 'ignored';
+      try {
+        verdict = getBodyVerdict(failure, this.#isFailure);
+        if (verdict === 'failure') this.#noteFailure(failure?.error);
+      } finally {
+        if (!isRevision) core.settle(runtime.now(), permit, verdict, durationMs);
+        else if (verdict === 'failure') core.reviseSuccess(runtime.now(), epoch);
+        // A probe's success closes the breaker, so its revision belongs to the new epoch.
+        if (isProbe) epoch = core.fastPath.permit;
+      }
+    });
+    this.awaitedBodies.add({ body, headersAtMs: runtime.now(), presumeSuccess }, isProbe);
+  }
+
+  #noteFailure(failure: unknown): void {
+    this.#lastFailure = failure;
+    this.awaitedBodies.settleUnread();
   }
 
   /** @internal */
@@ -277,6 +308,7 @@ class BreakerStage implements Stage {
       return ADMITTED;
     }
     const now = call.runtime.now();
+    this.#breaker.awaitedBodies.settleProbes(now);
     const permit = this.#core.decide(now);
     if (permit === NO_PERMIT) return this.#breaker.reject(call, now);
     const state: number | TimedPermit = this.#measuresDuration ? { permit, startedMs: now } : permit;
@@ -291,8 +323,11 @@ class BreakerStage implements Stage {
       verdict = this.#breaker.classifyCall(call, this.#depth);
     } finally {
       const now = verdict === 'success' && !this.#needsSuccessTime ? 0 : call.runtime.now();
-      if (typeof state === 'number') this.#core.settle(now, state, verdict, 0);
-      else this.#core.settle(now, state.permit, verdict, now - state.startedMs);
+      const permit = typeof state === 'number' ? state : state.permit;
+      const durationMs = typeof state === 'number' ? 0 : now - state.startedMs;
+      const body = verdict === 'success' ? call.watchBody() : null;
+      if (body === null) this.#core.settle(now, permit, verdict, durationMs);
+      else this.#breaker.settleAfterBody(body, call.context, permit, durationMs);
     }
     return PROPAGATE;
   }

@@ -5,6 +5,8 @@ export interface Window {
   /** Whether the window is time-based, so that `record` needs the current time. */
   readonly timed: boolean;
   record(now: number, failed: boolean, slow: boolean): void;
+  /** Turns the latest success into a failure. Returns false if the window holds none. */
+  reviseSuccess?(): boolean;
   /** Drops expired calls. Call it before reading the counts. */
   advance(now: number): void;
   clear(): void;
@@ -38,6 +40,16 @@ export class CountWindow implements Window {
     if (this.calls < this.#ring.length) this.calls++;
     this.failures += (bits & 1) - (evictedBits & 1);
     this.slow += (bits >> 1) - (evictedBits >> 1);
+  }
+
+  reviseSuccess(): boolean {
+    if (this.failures === this.calls) return false;
+    let index = this.#index;
+    do index = (index === 0 ? this.#ring.length : index) - 1;
+    while (((this.#ring[index] ?? 0) & 1) === 1);
+    this.#ring[index] = (this.#ring[index] ?? 0) | 1;
+    this.failures++;
+    return true;
   }
 
   advance(): void {}
@@ -84,6 +96,15 @@ export class TimeWindow implements Window {
       this.#bucketSlowCalls[this.#index] = (this.#bucketSlowCalls[this.#index] ?? 0) + 1;
       this.slow++;
     }
+  }
+
+  reviseSuccess(): boolean {
+    if (this.failures === this.calls) return false;
+    let index = this.#index;
+    while (this.#bucketFailures[index] === this.#bucketCalls[index]) index = (index + BUCKETS - 1) % BUCKETS;
+    this.#bucketFailures[index] = (this.#bucketFailures[index] ?? 0) + 1;
+    this.failures++;
+    return true;
   }
 
   advance(now: number): void {

@@ -1,4 +1,4 @@
-import { classify, isTransient, type OutcomeClass } from '../base/classify.ts';
+import { classify, isTimeout, isTransient, type OutcomeClass } from '../base/classify.ts';
 import {
   checkInteger,
   checkOneOf,
@@ -12,10 +12,17 @@ import {
 import { isResilienceError, type Outcome, type OutcomePredicate } from '../base/outcome.ts';
 import { BulkheadStage } from '../bulkhead/bulkhead.ts';
 import { BulkheadCore } from '../bulkhead/bulkhead-core.ts';
+import { onBodyVerdict } from '../pipeline/body-verdict.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import { type EnterResult, type LeaveResult, PROPAGATE, SlowPathStage } from '../pipeline/stage.ts';
-import { AimdLimit, GradientLimit, type LimitAlgorithm, type LimitBounds } from './limit-algorithm.ts';
+import {
+  AimdLimit,
+  GradientLimit,
+  type LimitAlgorithm,
+  type LimitBounds,
+  type LimitSample,
+} from './limit-algorithm.ts';
 
 export interface AdaptiveLimitOptions extends PolicyOptions {
   /** `gradient` reacts to latency, whereas `aimd` reacts only to dropped calls (see `on`). Default: gradient. */
@@ -132,29 +139,37 @@ class AdaptiveStage extends SlowPathStage {
   override leave(call: Call): LeaveResult {
     const { running, startedMs } = call.stageState[this.#depth] as SampleStart;
     try {
-      const dropped = this.#wasDropped(call);
-      if (dropped !== null) {
-        this.#policy.algorithm.onSample({ durationMs: call.runtime.now() - startedMs, running, dropped });
-        this.#policy.slots.setLimit(this.#policy.algorithm.limit);
-      }
+      const sample = { durationMs: call.runtime.now() - startedMs, running };
+      const isCancelled = call.isCancelledFromOutside(this.#depth);
+      const dropped = call.ok || call.hasStarted ? this.#wasDropped(call.outcome(), isCancelled) : null;
+      const body = dropped === false ? call.watchBody() : null;
+      if (body === null) this.#record(sample, dropped);
+      else
+        onBodyVerdict(body, call.context, (failure) =>
+          this.#record(sample, failure === null ? false : this.#wasDropped(failure, failure.isCancelled)),
+        );
     } finally {
       this.#bulkheadStage.leave(call);
     }
     return PROPAGATE;
   }
 
+  #record(sample: Omit<LimitSample, 'dropped'>, dropped: boolean | null): void {
+    if (dropped === null) return;
+    this.#policy.algorithm.onSample({ ...sample, dropped });
+    this.#policy.slots.setLimit(this.#policy.algorithm.limit);
+  }
+
   /** Returns whether the target dropped the call, or null if the outcome says nothing about the target. */
-  #wasDropped(call: Call): boolean | null {
-    const outcome = call.outcome();
-    if (!call.ok) {
-      const timedOut = isResilienceError(call.error) && call.error.code === 'TIMEOUT';
-      if (!call.hasStarted) return null;
-      if (call.isCancelledFromOutside(this.#depth)) return timedOut ? true : null;
+  #wasDropped(outcome: Outcome<unknown>, isCancelled: boolean): boolean | null {
+    if (!outcome.ok) {
+      const timedOut = isTimeout(outcome.error);
+      if (isCancelled) return timedOut ? true : null;
       // A call that a policy rejected never reached the target.
-      if (isResilienceError(call.error) && !timedOut) return null;
+      if (isResilienceError(outcome.error) && !timedOut) return null;
     }
     if (this.#isDropped(outcome)) return true;
-    return call.ok || SAMPLED_ERROR_CLASSES.has(classify(outcome)) ? false : null;
+    return outcome.ok || SAMPLED_ERROR_CLASSES.has(classify(outcome)) ? false : null;
   }
 }
 

@@ -1,13 +1,17 @@
 import { ResilienceError } from '../base/outcome.ts';
+import type { WatchedBody } from '../base/watched-body.ts';
 import type { TimerHandle } from '../runtime/runtime.ts';
 import type { Call } from './call.ts';
 import { type Context, whenCollected } from './context.ts';
+import type { Reporter } from './reporter.ts';
 
 /** The settings of a timeout policy, or of a call's own `timeout`. */
 interface TimeLimit {
   readonly name: string;
   readonly afterMs: number;
   readonly coversBody: boolean;
+  /** A sentence for the error's message that says how to raise the limit. */
+  readonly remedy?: string | undefined;
 }
 
 /**
@@ -18,7 +22,7 @@ interface TimeLimit {
 export class CallTimer {
   readonly outerDeadline: number;
   readonly #limit: TimeLimit;
-  readonly #pipelineName: string;
+  readonly #reporter: Reporter;
   readonly #depth: number;
   readonly #isCooperative: boolean;
   readonly #timer: TimerHandle;
@@ -33,7 +37,7 @@ export class CallTimer {
   constructor(call: Call, limit: TimeLimit, depth: number, cooperative: boolean) {
     this.outerDeadline = call.deadline;
     this.#limit = limit;
-    this.#pipelineName = call.reporter.pipeline;
+    this.#reporter = call.reporter;
     this.#depth = depth;
     this.#isCooperative = cooperative;
     this.#call = call;
@@ -54,17 +58,29 @@ export class CallTimer {
     }
     timer.keepAlive?.(false);
     whenCollected(body, () => timer.cancel());
+    const watchedBody = call.watchBody();
+    if (watchedBody !== null) this.#countTimeoutOf(watchedBody);
+  }
+
+  /** Counts a timeout if this timer aborts a body that somebody reads. */
+  #countTimeoutOf(body: WatchedBody): void {
+    body.hasTimeLimit = true;
+    body.onVerdict((failure) => {
+      const wasAborted = this.#error !== null && this.#context?.cancelReason === this.#error;
+      if (failure !== null && wasAborted) this.#reporter.timedOut(this.#limit.afterMs);
+    });
   }
 
   #expire(): void {
     const call = this.#call;
     if (call === null) {
-      this.#context?.cancel(createTimeoutError(this.#limit, this.#pipelineName, undefined));
+      this.#error = createTimeoutError(this.#limit, this.#reporter.pipeline, undefined);
+      this.#context?.cancel(this.#error);
       return;
     }
     // If the timeout expires between two attempts, the previous attempt's error becomes the cause.
     const cause = call.isRunning ? undefined : call.error;
-    const error = createTimeoutError(this.#limit, this.#pipelineName, cause);
+    const error = createTimeoutError(this.#limit, this.#reporter.pipeline, cause);
     this.#error = error;
     call.reporter.timedOut(this.#limit.afterMs);
     call.cancel(this.#depth, error, this.#isCooperative);
@@ -82,6 +98,7 @@ function recaptureStack(error: Error): void {
 
 function createTimeoutError(limit: TimeLimit, pipeline: string, cause: unknown): ResilienceError<'TIMEOUT'> {
   const label = pipeline === limit.name ? `"${limit.name}"` : `"${limit.name}" of "${pipeline}"`;
-  const message = `${label} timed out after ${limit.afterMs} ms. The work may have been executed.`;
+  const remedy = limit.remedy === undefined ? '' : ` ${limit.remedy}`;
+  const message = `${label} timed out after ${limit.afterMs} ms. The work may have been executed.${remedy}`;
   return new ResilienceError('TIMEOUT', message, undefined, cause === undefined ? undefined : { cause });
 }

@@ -8,6 +8,7 @@ import {
   type ResilienceCode,
   type ResilienceError,
 } from '../base/outcome.ts';
+import { type WatchedBody, watchBody } from '../base/watched-body.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { CallTimer } from './call-timer.ts';
 import { Context, cancelWithSignal, FailedResponse, findBodyStream } from './context.ts';
@@ -46,6 +47,17 @@ export interface CallOptions extends RunOptions {
   readonly once?: boolean;
   /** The error of the previous attempt. */
   readonly failure?: unknown;
+  /** Set by a service's `fetch`, along with `key`. */
+  readonly request?: RequestIdentity | undefined;
+}
+
+/** What `coalesce` and `staleCache` must know about an HTTP request, beyond its key. */
+export interface RequestIdentity {
+  /** Stands for the method and the body; empty for GET. Null if the request must get a response of its own. */
+  readonly variant: string | null;
+  readonly mayChangeResource: boolean;
+  /** `name` is in lower case. */
+  getHeader(name: string): string | undefined;
 }
 
 const NO_SIGNALS: readonly AbortSignal[] = [];
@@ -184,6 +196,16 @@ export class Call {
     return this.error instanceof FailedResponse ? findBodyStream(this.error.response) : null;
   }
 
+  /**
+   * Returns the watch on the body of the target's response, or null if the outcome is final as it is. The holder of a
+   * slot reports a final outcome.
+   */
+  watchBody(): WatchedBody | null {
+    return this.ok && this.degraded === undefined && !this.immediate
+      ? watchBody(this.value, this.runtime.platform)
+      : null;
+  }
+
   /** Whether anybody outside the frame can cancel the call. */
   get canCallerCancel(): boolean {
     return this.#signals.length > 0 || this.#timer !== null;
@@ -213,9 +235,11 @@ export class Call {
     return createRejection(code, message, retryAfterMs, this.throws, wasLocalRejection ? error.cause : error);
   }
 
-  /** Counts the finished call as succeeded or failed. */
+  /** Counts the finished call as succeeded or failed. A call that returns a response ends with its body. */
   count(): void {
-    if (this.ok) this.reporter.succeeded++;
+    const body = this.watchBody();
+    if (body !== null) this.reporter.countAfterBody(body, this.context);
+    else if (this.ok) this.reporter.succeeded++;
     else this.reporter.failed++;
   }
 
@@ -308,7 +332,7 @@ export class Call {
     this.#cancelDepth = depth;
     this.#cancelError = error;
     this.#isCooperative = cooperative && this.isRunning;
-    if (this.isRunning) this.context?.cancel(error);
+    if (this.isRunning || this.pending !== null) this.context?.cancel(error);
     if (this.#isCooperative || this.#resumeFrame === null) return;
     this.#abandon();
     this.#resume();
@@ -383,13 +407,14 @@ export class Call {
     if (!this.abandoned) this.succeed(value);
   }
 
-  /** Waits for the outcome that a stage left pending. */
+  /** Waits for the outcome that a stage left pending. A cancellation meanwhile also aborts the attempt's response body. */
   async settlePending(): Promise<void> {
     try {
       this.succeed(await this.race(this.pending));
     } catch (error) {
       this.failWith(error);
     }
+    this.pending = null;
     this.#resumeFrame = null;
     this.#workPromise = null;
   }

@@ -1,4 +1,5 @@
 import type { GiveUpReason } from '../base/outcome.ts';
+import { getOriginalBody } from '../base/response.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 
 /** Counts the attempts in this process, so that they can be ordered by start time. */
@@ -49,6 +50,16 @@ export class Context {
   }
 
   /** @internal */
+  get isCancelled(): boolean {
+    return this.#cancellation?.isCancelled ?? false;
+  }
+
+  /** @internal */
+  get cancelReason(): unknown {
+    return this.#cancellation?.reason;
+  }
+
+  /** @internal */
   cancel(reason: unknown): void {
     this.#getCancellation().cancel(reason);
   }
@@ -83,6 +94,14 @@ class Cancellation {
 
   get hasSignal(): boolean {
     return this.#controller !== null;
+  }
+
+  get isCancelled(): boolean {
+    return this.#cancelled;
+  }
+
+  get reason(): unknown {
+    return this.#reason;
   }
 
   signal(): AbortSignal {
@@ -128,6 +147,10 @@ export class FailedResponse extends Error {
     this.headers = (response as { readonly headers?: unknown }).headers;
     this.response = response;
   }
+
+  withResponse(response: object): FailedResponse {
+    return Object.assign(new FailedResponse(this.status, response), { retryStopReason: this.retryStopReason });
+  }
 }
 
 /**
@@ -161,8 +184,8 @@ export function cancelWithSignal(body: object, context: Context, signal: AbortSi
  */
 export function findBodyStream(result: unknown): object | null {
   if (typeof result !== 'object' || result === null) return null;
-  const { body, data } = result as { readonly body?: unknown; readonly data?: unknown };
-  return [result, body, data].find(isReadOnlyStream) ?? null;
+  const { data } = result as { readonly data?: unknown };
+  return [result, getOriginalBody(result), data].find(isReadOnlyStream) ?? null;
 }
 
 function isReadOnlyStream(value: unknown): value is object {

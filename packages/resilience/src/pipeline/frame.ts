@@ -1,5 +1,6 @@
 import { formatValue, misconfigured } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
+import { isResponse } from '../base/response.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { Call, type CallOptions, type Work } from './call.ts';
 import { Context } from './context.ts';
@@ -32,7 +33,8 @@ export interface FrameParts {
  * Runs a pipeline's stages in one async function. A call enters each stage, runs the work, and leaves the stages in
  * reverse order. The function awaits only when a stage or the work is asynchronous.
  * A call without options starts on the fast path, which allocates no `Call`. The call stays on that path if every stage
- * admits it and the first attempt succeeds. All other calls go through `#traverse`, which can take over at any depth.
+ * admits it and the first attempt succeeds, unless with a response, whose body may yet fail. All other calls go through
+ * `#traverse`, which can take over at any depth.
  */
 export class Frame {
   readonly #runtime: Runtime;
@@ -94,17 +96,22 @@ export class Frame {
 
   async #runFastPath(work: Work<unknown>, permit: number, throws: boolean): Promise<unknown> {
     const context = new Context(this.#runtime, 1, Infinity, false);
+    let call: Call;
     try {
       const value = await work(context);
-      this.#leaveFastPath(permit);
-      return throws ? value : { ok: true, value };
+      if (!isResponse(value)) {
+        this.#leaveFastPath(permit);
+        return throws ? value : { ok: true, value };
+      }
+      call = this.#createCall(permit, throws);
+      call.succeed(value);
     } catch (error) {
-      const call = this.#createCall(permit, throws);
-      call.context = context;
-      call.hasStarted = true;
+      call = this.#createCall(permit, throws);
       call.fail(error);
-      return this.#traverse(call, work, this.#stages.length, false);
     }
+    call.context = context;
+    call.hasStarted = true;
+    return this.#traverse(call, work, this.#stages.length, false);
   }
 
   #leaveFastPath(permit: number): void {

@@ -1,5 +1,8 @@
 import { Listeners } from '../base/listeners.ts';
 import type { Degradation, GiveUpReason, Outcome, ResilienceCode } from '../base/outcome.ts';
+import type { WatchedBody } from '../base/watched-body.ts';
+import { onBodyVerdict } from './body-verdict.ts';
+import type { Context } from './context.ts';
 
 /** An event that a pipeline reports to its subscribers. */
 export type PipelineEvent =
@@ -67,6 +70,15 @@ export class Reporter {
 
   constructor(pipeline: string) {
     this.pipeline = pipeline;
+  }
+
+  countAfterBody(body: WatchedBody, context: Context | null): void {
+    onBodyVerdict(body, context, (failure, isRevision) => {
+      // Exported counters must not decrease, so a body that fails after it was counted is a call of its own.
+      if (isRevision) this.calls++;
+      if (failure === null) this.succeeded++;
+      else this.failed++;
+    });
   }
 
   retry(attempt: number, delayMs: number, outcome: Outcome<unknown>): void {

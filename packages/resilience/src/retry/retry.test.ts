@@ -456,6 +456,18 @@ describe('P17, S13: the retry budget', () => {
 });
 
 describe('P18: Retry-After', () => {
+  test.each([
+    ['3.0', 3_000],
+    ['1.1', 1_100],
+    ['.5', 500],
+    ['-1.5', undefined],
+    ['1.2.3', undefined],
+  ])('reads %s seconds as %s ms', (seconds, expected) => {
+    expect(retryAfterOf({ ok: true, value: new Response(null, { headers: { 'retry-after': seconds } }) })).toBe(
+      expected,
+    );
+  });
+
   const retryAfterError = (seconds: string) => () =>
     Object.assign(new Error('HTTP 503'), { status: 503, headers: new Headers({ 'retry-after': seconds }) });
 

@@ -23,12 +23,15 @@ export class Timeout extends Policy {
   readonly afterMs: number;
   /** @internal */
   readonly coversBody: boolean;
+  /** @internal */
+  readonly remedy: string | undefined;
   readonly #isCooperative: boolean;
 
-  constructor(options: TimeoutOptions) {
+  constructor(options: TimeoutOptions, remedy?: string) {
     const { after, body, mode, ...policyOptions } = withDefaults('timeout', options, TIMEOUT_DEFAULTS);
     super('timeout', policyOptions);
     this.afterMs = toPositiveDurationMs(after, 'after');
+    this.remedy = remedy;
     this.coversBody = checkOneOf(body, 'body', [true, false]);
     this.#isCooperative = checkOneOf(mode, 'mode', ['abandoning', 'cooperative']) === 'cooperative';
   }

@@ -1,0 +1,3 @@
+/** Plumbing for Polder's other packages. It is not public, and may change in any release. */
+export { isTimeout } from './base/classify.ts';
+export { watchBody } from './base/watched-body.ts';
