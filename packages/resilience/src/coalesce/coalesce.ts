@@ -1,8 +1,8 @@
 import { withDefaults } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
 import { bufferResponse, isUnreadResponse } from '../base/response.ts';
-import type { Call, Work } from '../pipeline/call.ts';
-import type { Context } from '../pipeline/context.ts';
+import type { Call, CallOptions, Work } from '../pipeline/call.ts';
+import { type Context, FailedResponse } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 
@@ -36,14 +36,14 @@ export class Coalesce extends Policy<never, 'key'> {
   }
 
   async #execute(inner: Frame, work: Work<unknown>, call: Call, context: Context): Promise<Outcome<unknown>> {
-    const key = call.options?.key;
+    const key = getFlightKey(call.options);
     if (key === undefined) {
       return (await inner.run(work, call.innerOptions(context, context.signal), false)) as Outcome<unknown>;
     }
     const flight = this.#flights.get(key) ?? this.#start(key, inner, work, call, context);
     if (flight.callerCount++ > 0) {
       this.#joinedCount++;
-      call.reporter.coalesced(key);
+      call.reporter.coalesced(call.options?.key as string);
     }
     // The abort listener outlives the call, because a caller may also abort while it reads the response body.
     const { signal } = context;
@@ -89,15 +89,36 @@ export function coalesce(options?: PolicyOptions): Coalesce {
   return new Coalesce(options);
 }
 
+/** Request headers that can turn a response into a 206, 304 or 412, which is of no use to other callers. */
+const CONDITION_HEADERS = [
+  'range',
+  'if-range',
+  'if-match',
+  'if-none-match',
+  'if-modified-since',
+  'if-unmodified-since',
+];
+
+/** Returns undefined for a call that shares no flight. */
+function getFlightKey({ key, request }: CallOptions = {}): string | undefined {
+  if (request === undefined) return key;
+  if (request.variant === null) return undefined;
+  const distinctions = [request.variant, ...CONDITION_HEADERS.map((name) => request.getHeader(name) ?? '')];
+  return distinctions.every((each) => each === '') ? key : `\0${JSON.stringify([key, distinctions])}`;
+}
+
 /**
  * Returns a function that gives each caller the outcome. If the value is an HTTP response, each caller gets its own
  * copy.
  */
 async function shareOutcome(callerCount: number, outcome: Outcome<unknown>): Promise<() => Outcome<unknown>> {
-  if (callerCount < 2 || !outcome.ok || !isUnreadResponse(outcome.value)) return () => outcome;
+  const failure = !outcome.ok && outcome.error instanceof FailedResponse ? outcome.error : null;
+  const response = outcome.ok ? outcome.value : failure?.response;
+  if (callerCount < 2 || !isUnreadResponse(response)) return () => outcome;
   try {
-    const copyResponse = await bufferResponse(outcome.value);
-    return () => ({ ...outcome, value: copyResponse() });
+    const copyResponse = await bufferResponse(response);
+    if (failure === null) return () => ({ ...outcome, value: copyResponse() });
+    return () => ({ ok: false, error: failure.withResponse(copyResponse() as object) });
   } catch (error) {
     return () => ({ ok: false, error });
   }

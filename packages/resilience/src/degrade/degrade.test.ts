@@ -192,7 +192,7 @@ describe('a stale cache', () => {
     expect(await policy.tryRun(() => Promise.reject(genericError()), { key: 'a' })).toMatchObject({ ok: false });
   });
 
-  test.each([404, 500, 503])('does not cache a %i response as the last good result', async (code) => {
+  test.each([400, 500, 503])('does not cache a %i response as the last good result', async (code) => {
     const { runtime } = new VirtualPlatform();
     const policy = staleCache({ runtime });
     await policy.run(() => ({ status: 200 }), { key: 'a' });

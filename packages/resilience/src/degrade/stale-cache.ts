@@ -2,9 +2,12 @@ import { classify, isMaskable } from '../base/classify.ts';
 import { checkInteger, checkSyncCallback, type Duration, toPositiveDurationMs, withDefaults } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
 import { bufferResponse, isUnreadResponse, releaseResponse } from '../base/response.ts';
-import type { Call } from '../pipeline/call.ts';
+import { getErrorStatus, getHttpStatus } from '../base/service-error.ts';
+import type { Call, RequestIdentity } from '../pipeline/call.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { ADMITTED, type EnterResult, type LeaveResult, PROPAGATE, SlowPathStage } from '../pipeline/stage.ts';
+import { ADMITTED, type EnterResult, type LeaveResult, PENDING, PROPAGATE, SlowPathStage } from '../pipeline/stage.ts';
+import { decideCacheAction, isRevoking, matchesVary } from './http-caching.ts';
+import { ResultStore, type StoredResult, type Ticket } from './result-store.ts';
 
 export interface StaleCacheOptions extends PolicyOptions {
   /** Maximum age of a cached result. Default: 1h. */
@@ -13,16 +16,9 @@ export interface StaleCacheOptions extends PolicyOptions {
   readonly maxEntries?: number;
   /**
    * Selects the outcomes that count as failures. A failure is not cached, and the caller gets the last good result
-   * instead. Default: all errors except programming errors, client errors and aborts. Regardless of this option, a
-   * response with a status of 400 or above is never cached.
+   * instead. Default: all errors except programming errors, client errors and aborts.
    */
   readonly on?: OutcomePredicate;
-}
-
-interface Entry {
-  /** Returns the cached result. For an HTTP response, each call returns a new copy. */
-  readonly read: () => unknown;
-  readonly storedMs: number;
 }
 
 /** @internal */
@@ -30,17 +26,16 @@ export const STALE_CACHE_DEFAULTS = { maxAge: '1h', maxEntries: 1_000, on: undef
 
 export class StaleCache extends Policy<never, 'key'> {
   readonly #maxAgeMs: number;
-  readonly #maxEntries: number;
   readonly #isFailure: OutcomePredicate | undefined;
-  /** The entries, in insertion order. */
-  readonly #entries = new Map<string, Entry>();
+  /** @internal */
+  readonly results: ResultStore;
   #hitCount = 0;
 
   constructor(options: StaleCacheOptions = {}) {
     const { maxAge, maxEntries, on, ...policyOptions } = withDefaults('staleCache', options, STALE_CACHE_DEFAULTS);
     super('stale-cache', policyOptions);
     this.#maxAgeMs = toPositiveDurationMs(maxAge, 'maxAge');
-    this.#maxEntries = checkInteger(maxEntries, 'maxEntries', 1);
+    this.results = new ResultStore(checkInteger(maxEntries, 'maxEntries', 1));
     this.#isFailure = checkSyncCallback(on, 'on');
   }
 
@@ -50,23 +45,7 @@ export class StaleCache extends Policy<never, 'key'> {
   }
 
   override inspect(): Readonly<Record<string, unknown>> {
-    return { entries: this.#entries.size, used: this.#hitCount };
-  }
-
-  /** @internal */
-  cacheIfSuccessful(key: string, outcome: Outcome<unknown>): void {
-    if (!outcome.ok || classify(outcome) !== 'success') return;
-    const { value } = outcome;
-    const storedMs = this.runtime.now();
-    if (!isUnreadResponse(value)) {
-      this.#store(key, { read: () => value, storedMs });
-      return;
-    }
-    // Buffer a clone, because the caller reads the original. If reading the body fails, nothing is cached.
-    bufferResponse(value.clone()).then(
-      (read) => this.#store(key, { read, storedMs }),
-      () => {},
-    );
+    return { entries: this.results.size, used: this.#hitCount };
   }
 
   /** @internal Whether a cached result should replace this outcome. */
@@ -74,29 +53,48 @@ export class StaleCache extends Policy<never, 'key'> {
     return (this.#isFailure ?? isMaskable)(outcome);
   }
 
-  #store(key: string, entry: Entry): void {
-    // Keep the newer entry: an older response may finish downloading after a newer one.
-    if ((this.#entries.get(key)?.storedMs ?? -Infinity) > entry.storedMs) return;
-    this.#entries.delete(key);
-    this.#entries.set(key, entry);
-    if (this.#entries.size <= this.#maxEntries) return;
-    for (const oldest of this.#entries.keys()) {
-      this.#entries.delete(oldest);
-      return;
-    }
+  /** @internal Returns the stored result, if it may stand for this request now. */
+  find({ ticket, variant, request }: CachedCall): StoredResult | undefined {
+    const result = this.results.get(ticket, variant);
+    if (result === undefined || !matchesVary(result.limits, request)) return undefined;
+    const ageMs = this.runtime.now() - result.storedMs;
+    return ageMs <= Math.min(this.#maxAgeMs, result.limits.usableForMs) ? result : undefined;
   }
 
-  /** @internal */
-  find(key: string): Entry | undefined {
-    const entry = this.#entries.get(key);
-    if (entry === undefined) return undefined;
-    if (this.runtime.now() - entry.storedMs > this.#maxAgeMs) {
-      this.#entries.delete(key);
-      return undefined;
-    }
+  /** @internal Marks the call as degraded, and returns the result for it. */
+  serve(call: Call, result: StoredResult): unknown {
     this.#hitCount++;
-    return entry;
+    call.degraded = 'stale';
+    call.reporter.degraded('stale');
+    return result.read();
   }
+
+  /** @internal Updates the cache from a successful result. If it must read a body first, returns that promise. */
+  update({ ticket, variant, request }: CachedCall, value: unknown): Promise<void> | null {
+    const { results } = this;
+    const action = decideCacheAction(value, request);
+    const storedMs = this.runtime.now();
+    if (action.type === 'discard') results.remove(ticket, variant);
+    if (action.type === 'confirm') {
+      const stored = results.get(ticket, variant);
+      if (action.validator !== undefined && stored?.limits.validator === action.validator)
+        results.set(ticket, variant, { ...stored, storedMs });
+    }
+    if (action.type !== 'store') return null;
+    const store = (read: () => unknown): void =>
+      results.set(ticket, variant, { read, storedMs, limits: action.limits });
+    // Buffer a clone, because the caller reads the original. If reading the body fails, nothing is cached.
+    if (isUnreadResponse(value)) return bufferResponse(value.clone()).then(store);
+    store(() => value);
+    return null;
+  }
+}
+
+/** A call that takes part in the cache. */
+interface CachedCall {
+  readonly ticket: Ticket;
+  readonly variant: string;
+  readonly request: RequestIdentity | undefined;
 }
 
 /**
@@ -117,25 +115,62 @@ class StaleCacheStage extends SlowPathStage {
     this.#depth = depth;
   }
 
-  override enter(): EnterResult {
+  override enter(call: Call): EnterResult {
+    const key = call.options?.key;
+    call.stageState[this.#depth] = key === undefined ? null : this.#cache.results.open(key);
     return ADMITTED;
   }
 
   override leave(call: Call): LeaveResult {
-    const key = call.options?.key;
-    if (key === undefined || call.isCancelledFromOutside(this.#depth)) return PROPAGATE;
-    const outcome = call.outcome();
-    if (!this.#cache.shouldReplace(outcome)) {
-      // Do not cache a degraded result, such as the fallback value of an inner policy.
-      if (call.degraded === undefined) this.#cache.cacheIfSuccessful(key, outcome);
-      return PROPAGATE;
+    const ticket = call.stageState[this.#depth] as Ticket | null;
+    if (ticket === null) return PROPAGATE;
+    const close = (): void => this.#cache.results.close(ticket);
+    let buffering: Promise<void> | null = null;
+    try {
+      buffering = this.#applyOutcome(call, ticket);
+    } finally {
+      if (buffering === null) close();
+      else buffering.then(close, close);
     }
-    const entry = this.#cache.find(key);
-    if (entry === undefined) return PROPAGATE;
-    releaseResponse({ ok: true, value: call.value });
-    call.succeed(entry.read());
-    call.degraded = 'stale';
-    call.reporter.degraded('stale');
-    return PROPAGATE;
+    return call.pending === null ? PROPAGATE : PENDING;
   }
+
+  /** Updates the cache or replaces the outcome. If the cache is still reading a body, returns that promise. */
+  #applyOutcome(call: Call, ticket: Ticket): Promise<void> | null {
+    const cache = this.#cache;
+    const request = call.options?.request;
+    const outcome = call.outcome();
+    // A degraded result, such as the fallback value of an inner policy, says nothing about the resource.
+    const isFromTarget = call.degraded === undefined;
+    const isSuccess = isFromTarget && classify(outcome) === 'success';
+    if (request?.mayChangeResource === true) {
+      if (isSuccess) cache.results.invalidate(ticket);
+    } else if (isFromTarget && isRevoking(getStatus(outcome))) cache.results.remove(ticket);
+    if (request?.variant === null || call.isCancelledFromOutside(this.#depth)) return null;
+    const cachedCall = { ticket, variant: request?.variant ?? '', request };
+    if (cache.shouldReplace(outcome)) {
+      const result = cache.find(cachedCall);
+      if (result === undefined) return null;
+      releaseResponse({ ok: true, value: call.value });
+      call.succeed(cache.serve(call, result));
+      return null;
+    }
+    const buffering = isSuccess ? cache.update(cachedCall, call.value) : null;
+    // Hold the response back only if a stored result could replace it. An endless body is thus never awaited.
+    if (buffering === null || cache.find(cachedCall) === undefined) return buffering;
+    const response = call.value;
+    const replaceFailure = (error: unknown): unknown => {
+      const isReplaceable = !call.isCancelled && cache.shouldReplace({ ok: false, error });
+      const result = isReplaceable ? cache.find(cachedCall) : undefined;
+      return result === undefined ? response : cache.serve(call, result);
+    };
+    call.pending = buffering.then(() => response, replaceFailure);
+    return buffering;
+  }
+}
+
+function getStatus(outcome: Outcome<unknown>): number | undefined {
+  if (outcome.ok) return getHttpStatus(outcome.value);
+  const { error } = outcome;
+  return error instanceof Error ? getErrorStatus(error, error.message) : getHttpStatus(error);
 }

@@ -169,6 +169,12 @@ describe('timeouts', () => {
     expect(await measureAttemptTimes({})).toEqual([[0, 2_000, 4_000], 5_000]);
   });
 
+  test('names attemptTimeout when it ends a call that has a longer timeout of its own', async () => {
+    const { clock, users } = setUp([hangingResponse]);
+    const error = await advanceAndGetStatus(clock, users.fetch(USERS_URL, { method: 'POST', timeout: '30s' }));
+    expect(error).toMatchObject({ code: 'TIMEOUT', message: expect.stringMatching(/2000 ms.*attemptTimeout/) });
+  });
+
   test('attemptTimeout is derived from timeout, and each can be set or disabled', async () => {
     expect(await measureAttemptTimes({ timeout: '10s' })).toEqual([[0, 4_000, 8_000], 10_000]);
     expect(await measureAttemptTimes({ attemptTimeout: null })).toEqual([[0], 5_000]);

@@ -18,8 +18,9 @@ import { Pipeline } from '../pipeline/pipeline.ts';
 import type { AnyPolicy, RequiredOptionsOf, RunOptionName, RunOptionsArgs, SubstituteOf } from '../pipeline/policy.ts';
 import { retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { timeout } from '../timeout/timeout.ts';
+import { Timeout, timeout } from '../timeout/timeout.ts';
 import { copyFetchArguments } from './fetch-arguments.ts';
+import { identifyRequest } from './request-identity.ts';
 
 type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
 
@@ -56,7 +57,7 @@ export const SERVICE_DEFAULTS = {
   fetch: undefined,
 } as const;
 
-/** The `init` argument of `fetch`, with three more options. */
+/** The `init` argument of `fetch`, with more options. */
 export interface ServiceInit extends RequestInit {
   /** Time limit for this call. The service's timeouts still apply. Default: 0, for none. */
   readonly timeout?: Duration | null | undefined;
@@ -64,14 +65,31 @@ export interface ServiceInit extends RequestInit {
   readonly idempotent?: boolean | undefined;
   /** The cache key for `coalesce` and `staleCache`. */
   readonly key?: string | undefined;
+  /**
+   * Whether the request only reads, so that `coalesce` and `staleCache` may answer it with the response to another
+   * request that has the same key, method and body. Default: true for GET, HEAD and OPTIONS.
+   */
+  readonly cacheable?: boolean | undefined;
 }
+
+type UnsafeMethod = 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+
+/** A request that takes no part in `coalesce` and `staleCache`, and so needs no key. */
+type UncachedInit =
+  | { readonly cacheable: false }
+  | { readonly method: UnsafeMethod | Lowercase<UnsafeMethod>; readonly cacheable?: undefined };
 
 type FetchInitArgs<RequiredOptions extends RunOptionName> = [RequiredOptions] extends [never]
   ? [init?: ServiceInit]
-  : [init: ServiceInit & { readonly [Name in RequiredOptions & keyof ServiceInit]-?: NonNullable<ServiceInit[Name]> }];
+  : [
+      init: ServiceInit &
+        (UncachedInit | { readonly [Name in RequiredOptions & keyof ServiceInit]-?: NonNullable<ServiceInit[Name]> }),
+    ];
 
 const DEFAULT_TIMEOUT_MS = 5_000;
 const ATTEMPT_TIMEOUT_FRACTION = 0.4;
+const ATTEMPT_TIMEOUT_REMEDY =
+  "To wait longer, raise the service's option attemptTimeout. A call's own timeout cannot extend it.";
 /**
  * Fraction of the timeout that a call may spend queued. A call that waited longer would take a concurrency slot without
  * having time for a full attempt.
@@ -104,14 +122,16 @@ export class Service<Substitute = never, RequiredOptions extends RunOptionName =
     input: string | URL | Request,
     ...[init]: FetchInitArgs<RequiredOptions>
   ): Promise<Response | Substitute> => {
-    const request = copyFetchArguments(input, init, ['idempotent', 'key']);
-    const { idempotent, key, timeout: callTimeout } = (init ?? {}) as ServiceInit;
+    const request = copyFetchArguments(input, init, ['idempotent', 'key', 'cacheable']);
+    const { idempotent, key, cacheable, timeout: callTimeout } = (init ?? {}) as ServiceInit;
     const mayRetry = checkOneOf(idempotent ?? isSafeMethod(request.method), 'idempotent', [true, false]);
+    checkOneOf(cacheable ?? false, 'cacheable', [true, false]);
     const isSingleAttempt = !mayRetry || !request.isReplayable;
     const options: CallOptions = {
       signal: request.signal,
       timeout: callTimeout,
       key,
+      request: key === undefined ? undefined : identifyRequest(request, cacheable ?? undefined),
       idempotent: !isSingleAttempt,
       once: isSingleAttempt,
     };
@@ -178,7 +198,10 @@ function buildPolicies(options: ServiceOptions<readonly AnyPolicy[]>): readonly 
     limit,
     attemptTimeoutMs === null
       ? null
-      : timeout({ ...runtimeOption, name: 'attempt', after: attemptTimeoutMs, body: false }),
+      : new Timeout(
+          { ...runtimeOption, name: 'attempt', after: attemptTimeoutMs, body: false },
+          ATTEMPT_TIMEOUT_REMEDY,
+        ),
   ];
   return orderedPolicies.filter((policy) => policy !== null) as unknown as readonly [AnyPolicy, ...AnyPolicy[]];
 }

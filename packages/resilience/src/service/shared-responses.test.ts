@@ -1,0 +1,196 @@
+/** Which requests of a service may get a response that `staleCache` or `coalesce` obtained for another. */
+import { describe, expect, test } from 'vitest';
+import { type AnyPolicy, coalesce, type Runtime, type ServiceInit, service, staleCache } from '../index.ts';
+import {
+  Deferred,
+  genericError,
+  httpError,
+  resetError,
+  track,
+  VirtualPlatform,
+} from '../testing/support.test-support.ts';
+
+type Reply = Response | Promise<Response>;
+
+function setUp(createPolicy: (options: { runtime: Runtime }) => AnyPolicy = staleCache) {
+  const clock = new VirtualPlatform();
+  const { runtime } = clock;
+  const policy = createPolicy({ runtime });
+  const fetch = async (_: unknown, init: unknown) => (init as { reply: Reply }).reply;
+  const shop = service('shop', { runtime, fetch, retry: null, perCall: [policy] });
+  /** Sends a request, to which the server would give `reply`. Resolves with the status and the body. */
+  const ask = async (reply: Reply, init: ServiceInit = {}) => {
+    const response = (await shop.fetch('http://shop/', { key: 'a', reply, ...init } as never)) as Response;
+    const text = await response.text();
+    await clock.settle();
+    return `${response.status} ${text}`.trim();
+  };
+  const askInOutage = (init?: ServiceInit) => ask(status(503), init);
+  return { clock, policy, shop, ask, askInOutage };
+}
+
+const ok = (body: string, headers: Record<string, string> = {}) => new Response(body, { headers });
+const status = (code: number, headers: Record<string, string> = {}) => new Response(null, { status: code, headers });
+const query = (body: unknown, method = 'POST') => ({ method, body, cacheable: true }) as ServiceInit;
+
+/** Two requests with one key, and whether the second may get the response to the first. */
+const PAIRS: [string, ServiceInit, ServiceInit, boolean][] = [
+  ['two GETs', {}, { method: 'get' }, true],
+  ['two HEADs', { method: 'HEAD' }, { method: 'HEAD' }, true],
+  ['a HEAD and a GET', { method: 'HEAD' }, {}, false],
+  ['a GET and a POST', {}, { method: 'POST' }, false],
+  ['a POST and a GET', { method: 'POST' }, {}, false],
+  ['equal POSTs', { method: 'POST', body: 'x' }, { method: 'POST', body: 'x' }, false],
+  ['idempotent PUTs', { method: 'PUT', idempotent: true }, { method: 'PUT', idempotent: true }, false],
+  ['a GET and one that is not cacheable', {}, { cacheable: false }, false],
+  ['equal queries', query('x'), query('x'), true],
+  ['queries with other texts', query('x'), query('y'), false],
+  ['queries with other methods', query('x'), query('x', 'PUT'), false],
+  ['a query and a plain POST', query('x'), { method: 'POST', body: 'x' }, false],
+  ['queries with equal bytes', query(Buffer.from([1, 2])), query(new Uint8Array([1, 2]).buffer), true],
+  ['queries with other bytes', query(Buffer.from([1, 23])), query(Buffer.from([12, 3])), false],
+  ['queries with equal forms', query(new URLSearchParams('a=1')), query(new URLSearchParams('a=1')), true],
+  ['queries with other forms', query(new URLSearchParams('a=1')), query(new URLSearchParams('a=2')), false],
+  ['queries in blobs', query(new Blob(['x'])), query(new Blob(['y'])), false],
+  ['queries in streams', query(new Blob(['x']).stream()), query(new Blob(['y']).stream()), false],
+];
+
+test.each(PAIRS)('staleCache answers only an equal request that reads: %s', async (_, first, second, isShared) => {
+  const { ask, askInOutage } = setUp();
+  await ask(ok('first'), first);
+  expect(await askInOutage(second)).toBe(isShared ? '200 first' : '503');
+});
+
+test.each([
+  ...PAIRS,
+  ['a conditional GET and a plain one', { headers: { 'If-None-Match': '"1"' } }, {}, false],
+  ['GETs of two ranges', { headers: [['range', 'bytes=0-1']] }, { headers: new Headers({ range: 'bytes=2-' }) }, false],
+] as typeof PAIRS)('coalesce joins only equal requests that read: %s', async (_, first, second, isShared) => {
+  const { ask } = setUp(coalesce);
+  const answers = await Promise.all([ask(ok('first'), first), ask(ok('second'), second)]);
+  expect(answers).toEqual(['200 first', isShared ? '200 first' : '200 second']);
+});
+
+test('coalesced callers can each read a failed response', async () => {
+  const { ask } = setUp(coalesce);
+  const answers = await Promise.all([ask(new Response('busy', { status: 503 })), ask(ok('second'))]);
+  expect(answers).toEqual(['503 busy', '503 busy']);
+});
+
+test('only a request that can be cached needs a key', async () => {
+  const shop = service('shop', { fetch: async () => status(204), perCall: [staleCache()] });
+  expect((await shop.fetch('http://shop/', { method: 'POST' })).status).toBe(204);
+  await shop.fetch(new Request('http://shop/', { method: 'PUT' }), { cacheable: false });
+  // @ts-expect-error: a query needs a key
+  await shop.fetch('http://shop/', { method: 'POST', cacheable: true });
+  await expect(shop.fetch('http://shop/', { key: 'a', cacheable: 1 as never })).rejects.toThrow('cacheable');
+});
+
+describe('staleCache', () => {
+  test.each<[string, Response, string, ServiceInit?]>([
+    ['a 200', ok('new'), '200 new'],
+    ['a 204', status(204), '204'],
+    ['a 202', status(202), '200 old'],
+    ['a 206', new Response('ne', { status: 206 }), '200 old'],
+    ['a 302', status(302), '200 old'],
+    ['a 304', status(304), '200 old'],
+    ['a 400', status(400), '200 old'],
+    ['a 429', status(429), '200 old'],
+    ...[401, 403, 404, 410].map((code): [string, Response, string] => [`a ${code}`, status(code), '503']),
+    ['a 404 for a HEAD', status(404), '503', { method: 'HEAD' }],
+    ['a successful DELETE', status(204), '503', { method: 'DELETE' }],
+    ['a forbidden DELETE', status(403), '200 old', { method: 'DELETE' }],
+    ['no-store', ok('new', { 'cache-control': 'private, No-Store' }), '503'],
+    ['no-store in the request', ok('new'), '503', { headers: { 'Cache-Control': 'no-store' } }],
+    ['no-cache', ok('new', { 'cache-control': 'no-cache' }), '503'],
+    ['no-cache for one header', ok('new', { 'cache-control': 'no-cache="x-a, no-store"' }), '200 new'],
+    ['max-age=0', ok('new', { 'cache-control': 'max-age=0' }), '200 new'],
+    ['Vary: *', ok('new', { vary: '*' }), '503'],
+    ['Vary on an equal header', ok('new', { vary: 'Accept-Encoding' }), '200 new'],
+    ['Vary on another user', ok('new', { vary: 'Origin, Authorization' }), '503', { headers: { authorization: 'x' } }],
+  ])('after %s, answers an outage as HTTP allows', async (_, reply, expected, init) => {
+    const { ask, askInOutage } = setUp();
+    await ask(ok('old'));
+    await ask(reply, init);
+    expect(await askInOutage()).toBe(expected);
+  });
+
+  test.each([
+    [{ 'cache-control': 'max-age=60, must-revalidate' }, 60_000],
+    [{ 'cache-control': 'max-age=60, stale-if-error=30', age: '10' }, 80_000],
+    [{ 'cache-control': 'stale-if-error=86400' }, 3_600_000],
+  ])('serves a response with %o for %i ms', async (headers, usableMs) => {
+    const { clock, ask, askInOutage } = setUp();
+    await ask(ok('old', headers));
+    await clock.advance(usableMs);
+    expect(await askInOutage()).toBe('200 old');
+    await clock.advance(1);
+    expect(await askInOutage()).toBe('503');
+  });
+
+  test.each([
+    ['"1"', '200 old'],
+    ['"2"', '503'],
+  ])('lets a 304 renew only the response that it names: %s', async (etag, expected) => {
+    const { clock, ask, askInOutage } = setUp();
+    await ask(ok('old', { etag: '"1"' }));
+    await clock.advance('50m');
+    await ask(status(304, { etag }));
+    await clock.advance('50m');
+    expect(await askInOutage()).toBe(expected);
+  });
+
+  test.each<[string, Response, Response, string, ServiceInit?]>([
+    ['overwrites', ok('older'), ok('newer'), '200 newer'],
+    ['removes', status(404), ok('newer'), '200 newer'],
+    ['revives', ok('older'), status(404), '503'],
+    ['revives what a change outdated, despite', ok('older'), status(204), '503', { method: 'PUT' }],
+  ])('an older call that ends last never %s the result of a newer one', async (_, older, newer, expected, init) => {
+    const { ask, askInOutage } = setUp();
+    const late = new Deferred<Response>();
+    const olderCall = ask(late.promise);
+    await ask(newer, init);
+    late.resolve(older);
+    await olderCall;
+    expect(await askInOutage()).toBe(expected);
+  });
+
+  test('forgets a value after a thrown 403', async () => {
+    const { policy } = setUp();
+    await policy.run(() => 'secret', { key: 'a' } as never);
+    await policy.tryRun(() => Promise.reject(httpError(403)), { key: 'a' } as never);
+    expect(await policy.tryRun(() => Promise.reject(genericError()), { key: 'a' } as never)).toMatchObject({
+      ok: false,
+    });
+  });
+
+  test('replaces a response whose body breaks off', async () => {
+    const { shop, ask } = setUp();
+    await ask(ok('old'));
+    expect(await ask(new Response(new ReadableStream({ pull: (body) => body.error(resetError()) })))).toBe('200 old');
+    expect(shop.counters()).toMatchObject({ degraded: 1, succeeded: 2 });
+  });
+
+  test.each([
+    ["the service's timeout gives the stored response", {}, { value: { status: 200 } }],
+    ["the call's own timeout fails the call", { timeout: '1s' }, { error: { code: 'TIMEOUT' } }],
+  ] as const)('if a body hangs, %s, and aborts the request', async (_, init, expected) => {
+    const clock = new VirtualPlatform();
+    const { runtime } = clock;
+    const signals: AbortSignal[] = [];
+    const fetch = async (_: unknown, request?: RequestInit) => {
+      const signal = request?.signal as AbortSignal;
+      if (signals.push(signal) === 1) return ok('old');
+      return new Response(
+        new ReadableStream({ start: (body) => signal.addEventListener('abort', () => body.error(signal.reason)) }),
+      );
+    };
+    const shop = service('shop', { runtime, fetch, perCall: [staleCache({ runtime })] });
+    await (await shop.fetch('http://shop/', { key: 'a' })).text();
+    await clock.settle();
+    const call = track(shop.fetch('http://shop/', { key: 'a', ...init }));
+    await clock.advance('timeout' in init ? '1s' : '5s');
+    expect(call).toMatchObject(expected);
+    expect([signals[1]?.aborted, shop.counters().timeouts]).toEqual([true, 1]);
+  });
+});
