@@ -1,7 +1,8 @@
 import type { Platform } from '@polder/resilience';
 import type { Entry } from '../store/types.ts';
 import { argumentTypeError, ClientError, misuseError, redactAddress } from '../support/error.ts';
-import { type BackendStatus, type PickedBackend, Picker } from './picker.ts';
+import type { BackendCall, PickedBackend } from './backend-call.ts';
+import { type BackendStatus, Picker } from './picker.ts';
 
 /** The source of the backends: a list of addresses, or a stream of service registrations from `store.follow`. */
 export type BackendSource = Iterable<string> | AsyncIterable<ReadonlyMap<string, Entry>>;
@@ -63,6 +64,11 @@ export class Backends {
   }
 
   pick(isUsable?: (address: string) => boolean): PickedBackend | null {
+    return this.startCall(isUsable);
+  }
+
+  /** @internal Like `pick`, for callers that also report the headers and the body of the response. */
+  startCall(isUsable?: (address: string) => boolean): BackendCall | null {
     return this.#picker.pick(isUsable);
   }
 

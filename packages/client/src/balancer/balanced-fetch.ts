@@ -8,7 +8,9 @@ import {
   retry,
   type TimerHandle,
 } from '@polder/resilience';
+import { isTimeout, watchBody } from '@polder/resilience/internal';
 import { argumentTypeError, ClientError, misuseError, redactAddress } from '../support/error.ts';
+import type { BackendCall, CallResult } from './backend-call.ts';
 import { type Backends, parseBackendUrl } from './backends.ts';
 
 /** The options of `fetch`, and whether the request may be retried. */
@@ -92,7 +94,7 @@ export class BalancedCall {
   }
 
   async #attempt(signal: AbortSignal): Promise<Response> {
-    const backend = this.#backends.pick((address) => !this.#triedAddresses.has(address));
+    const backend = this.#backends.startCall((address) => !this.#triedAddresses.has(address));
     if (backend === null) throw noBackendError(this.#triedAddresses.size > 0);
     this.#triedAddresses.add(backend.address);
     const headerTimeout = this.#startTimeout();
@@ -101,14 +103,23 @@ export class BalancedCall {
         backend.address,
         headerTimeout === null ? signal : AbortSignal.any([signal, headerTimeout.signal]),
       );
-      backend.end(isTransient({ ok: true, value: response }) ? 'failed' : 'succeeded');
+      this.#judgeResponse(backend, response, signal);
       return response;
     } catch (error) {
-      backend.end(!signal.aborted && isTransient({ ok: false, error }) ? 'failed' : 'ignored');
+      backend.end(judgeError(error, signal));
       throw error;
     } finally {
       headerTimeout?.timer.cancel();
     }
+  }
+
+  #judgeResponse(backend: BackendCall, response: Response, signal: AbortSignal): void {
+    if (isTransient({ ok: true, value: response })) return backend.end('failed');
+    const body = watchBody(response, this.#options.runtime.platform);
+    if (body === null) return backend.end('succeeded');
+    backend.stopWaiting();
+    body.onReading((isReading) => (isReading ? backend.waitForBody() : backend.stopWaiting()));
+    body.onVerdict((failure) => backend.report(failure === null ? 'succeeded' : judgeError(failure.error, signal)));
   }
 
   #send(address: string, signal: AbortSignal): Promise<Response> {
@@ -134,6 +145,12 @@ export class BalancedCall {
       timer: runtime.platform.schedule(timeoutMs, () => headerTimeout.abort(reason)),
     };
   }
+}
+
+/** A caller's time limit counts against the backend like the balancer's own. Any other abort does not. */
+function judgeError(error: unknown, signal: AbortSignal): CallResult {
+  const isFailure = signal.aborted ? isTimeout(signal.reason) : isTransient({ ok: false, error });
+  return isFailure ? 'failed' : 'ignored';
 }
 
 function noBackendError(hasTriedAnyBackend: boolean): ClientError {

@@ -2,6 +2,7 @@ import {
   Client,
   credentials,
   type handleUnaryCall,
+  Metadata,
   type MethodDefinition,
   Server,
   ServerCredentials,
@@ -35,11 +36,12 @@ interface Backend {
   readonly stop: () => void;
 }
 
-async function startBackend(code = status.OK): Promise<Backend> {
+async function startBackend(code = status.OK, sendsHeadersFirst = false): Promise<Backend> {
   const server = new Server();
   const state = { address: '', callCount: 0, stop: () => server.forceShutdown() };
   const say: handleUnaryCall<Buffer, Buffer> = (call, callback) => {
     state.callCount++;
+    if (sendsHeadersFirst) call.sendMetadata(new Metadata());
     callback(code === status.OK ? null : { code }, call.request);
   };
   server.addService(service, {
@@ -93,8 +95,12 @@ test('retries an idempotent call once on each remaining backend, and never retri
   expect(callCounts(backends)).toEqual([1, 1, 1]);
 });
 
-test('calls avoid failing and unreachable backends', async () => {
-  const [good, bad, stopped] = [await startBackend(), await startBackend(status.INTERNAL), await startBackend()];
+test.each(['before', 'after'])('calls avoid backends that are unreachable, or fail %s their headers', async (when) => {
+  const [good, bad, stopped] = [
+    await startBackend(),
+    await startBackend(status.INTERNAL, when === 'after'),
+    await startBackend(),
+  ];
   stopped.stop();
   const client = connect(balancer([good.address, bad.address, stopped.address]));
   for (let call = 0; call < 100; call++) await callSay(client);

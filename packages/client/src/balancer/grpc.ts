@@ -8,8 +8,8 @@ import { experimental, Metadata, connectivityState as State, status as Status, t
 import { argumentTypeError, misuseError } from '../support/error.ts';
 import { checkOptions, requireType } from '../support/options.ts';
 import { toSocketAddress } from '../support/socket-address.ts';
+import type { BackendCall, CallResult } from './backend-call.ts';
 import { type Backends, parseBackendUrl } from './backends.ts';
-import type { CallResult, PickedBackend } from './picker.ts';
 
 type Connection = InstanceType<typeof experimental.LeafLoadBalancer>;
 type Addresses = Parameters<experimental.LoadBalancer['updateAddressList']>[0];
@@ -135,9 +135,9 @@ class BackendsResolver implements experimental.Resolver {
 /** Tracks which backends one call has tried, and reports the result of each attempt to the balancer. */
 class AttemptTracker extends experimental.BaseFilter {
   readonly triedAddresses = new Set<string>();
-  #currentPick: PickedBackend | null = null;
+  #currentPick: BackendCall | null = null;
 
-  begin(picked: PickedBackend): void {
+  begin(picked: BackendCall): void {
     // If the previous pick has not ended, it was never used: its connection dropped right after the pick.
     this.#currentPick?.end('ignored');
     this.#currentPick = picked;
@@ -147,13 +147,15 @@ class AttemptTracker extends experimental.BaseFilter {
     this.#currentPick?.end(result);
   }
 
-  /**
-   * Reports success as soon as the response headers arrive, as the balancer does for `fetch`. Otherwise a stream could
-   * count as in flight for days.
-   */
   override receiveMetadata(metadata: Metadata): Metadata {
-    this.end('succeeded');
+    this.#currentPick?.waitForBody();
     return metadata;
+  }
+
+  /** Ends the wait at the first message. Otherwise a stream would count as in flight. The trailers decide the result. */
+  override receiveMessage(message: Promise<Buffer>): Promise<Buffer> {
+    this.#currentPick?.stopWaiting();
+    return message;
   }
 
   override receiveTrailers(status: StatusObject): StatusObject {
@@ -300,7 +302,7 @@ class ReadyPicker implements experimental.Picker {
     const isReady = (address: string): boolean => this.#readyConnections.has(address);
     const isUntried = (address: string): boolean => isReady(address) && attempts?.triedAddresses.has(address) !== true;
     // If all backends were tried, reuse one. With a single backend, a retry can then succeed after a restart.
-    const picked = this.#backends.pick(isUntried) ?? this.#backends.pick(isReady);
+    const picked = this.#backends.startCall(isUntried) ?? this.#backends.startCall(isReady);
     const connection = this.#readyConnections.get(picked?.address ?? '');
     if (picked === null || connection === undefined) return new experimental.UnavailablePicker().pick(call);
     attempts?.begin(picked);

@@ -7,9 +7,10 @@ import { checkOptions, requireType } from '../support/options.ts';
 import { type BackendOptions, type BackendSource, Backends } from './backends.ts';
 import { BalancedCall, type BalancedInit } from './balanced-fetch.ts';
 
+export type { CallResult, PickedBackend } from './backend-call.ts';
 export type { BackendOptions, BackendSource } from './backends.ts';
 export type { BalancedInit } from './balanced-fetch.ts';
-export type { BackendStatus, CallResult, PickedBackend } from './picker.ts';
+export type { BackendStatus } from './picker.ts';
 
 export interface BalancerOptions extends BackendOptions {
   /** Timeout for the response headers of each attempt. Default: the timeout of `fetch`, 5 minutes in Node. */
@@ -60,4 +61,4 @@ export function balancer(source: BackendSource, options?: BalancerOptions): Bala
 export type {
   /** @deprecated Use `PickedBackend`. */
   PickedBackend as Picked,
-} from './picker.ts';
+} from './backend-call.ts';

@@ -1,6 +1,7 @@
 import { VirtualPlatform } from '@polder/resilience/testing';
 import { afterEach, expect, test } from 'vitest';
-import { type PickedBackend, Picker } from './picker.ts';
+import type { PickedBackend } from './backend-call.ts';
+import { Picker } from './picker.ts';
 
 const seed = Number(process.env['SEED'] ?? 1);
 afterEach(({ task }) => {
@@ -135,7 +136,38 @@ test('if all backends fail, none is an outlier', () => {
   expect(ejectedAddresses(service.picker)).toEqual([]);
 });
 
-test('a call that the caller aborted does not affect the statistics of its backend', () => {
+test('a backend whose calls are always aborted is avoided, even if that happens as early as the others answer', () => {
+  const { platform, picker } = setUp(3);
+  let hungCount = 0;
+  for (let call = 0; call < 1_000; call++) {
+    const picked = picker.pick() as PickedBackend;
+    platform.advanceSynchronously(25);
+    if (picked.address === 'b0') hungCount++;
+    picked.end(picked.address === 'b0' ? 'ignored' : 'succeeded');
+  }
+  expect(hungCount).toBeLessThan(100);
+});
+
+test.each([
+  ['refuse', { latencyMs: 0.1, fails: true }],
+  ['hang', { latencyMs: 1e9 }],
+])('a backend in slow start takes the calls of ten busy ones that %s', (_, death) => {
+  const service = setUp(10);
+  simulateCalls(service, 5_000, 1, () => ({ latencyMs: 5 }));
+  service.picker.setBackends(addresses(11));
+  const counts = simulateCalls(service, 2_000, 1, (address) => (address === 'b10' ? { latencyMs: 5 } : death));
+  expect(counts.get('b10') ?? 0).toBeGreaterThan(1_800);
+});
+
+test('backends share the calls again after all of them have failed for a while', () => {
+  const service = setUp(4);
+  simulateCalls(service, 5_000, 1, () => ({ latencyMs: 1, fails: true }));
+  simulateCalls(service, 60_000, 1, () => ({ latencyMs: 5 }));
+  const counts = simulateCalls(service, 4_000, 1, () => ({ latencyMs: 5 }));
+  expect(addresses(4).map((address) => (counts.get(address) ?? 0) > 600)).toEqual([true, true, true, true]);
+});
+
+test('aborted calls eject no backend', () => {
   const { picker } = setUp(9);
   for (let call = 0; call < 20; call++) picker.pick((each) => each === 'b1')?.end('ignored');
   expect(ejectedAddresses(picker)).toEqual([]);

@@ -1,17 +1,8 @@
 /** Picks the backend for each call. It does no I/O, and gets time and randomness from its platform. */
 
+import type { Platform } from '@polder/resilience';
 import { type BackoffPolicy, backoffDelayMs } from '../support/backoff.ts';
-import { argumentTypeError } from '../support/error.ts';
-
-export interface Platform {
-  /** Monotonic time in milliseconds. */
-  now(): number;
-  /** Uniform in [0, 1). */
-  random(): number;
-}
-
-/** The result of a call. `ignored` means that the caller stopped waiting, which says nothing about the backend. */
-export type CallResult = 'succeeded' | 'failed' | 'ignored';
+import { BackendCall, type CallResult } from './backend-call.ts';
 
 export interface BackendStatus {
   readonly address: string;
@@ -20,13 +11,6 @@ export interface BackendStatus {
   /** Expected duration of a call. */
   readonly latencyMs: number;
   readonly isEjected: boolean;
-}
-
-/** A backend that was chosen for one call. */
-export interface PickedBackend {
-  readonly address: string;
-  /** Reports how the call ended. Only the first report counts. */
-  end(result: CallResult): void;
 }
 
 /** The time constant of the latency average: after this time, a sample has about a third of its weight. */
@@ -38,6 +22,10 @@ const INITIAL_LATENCY_MS = 10;
  * fast would attract traffic.
  */
 const FAILURE_LATENCY_FACTOR = 10;
+/** A backend whose latency exceeds this multiple of the average is suspect: probably dead or hung. */
+const SUSPECT_LATENCY_FACTOR = 5;
+/** A body is taken for a stream once it has lasted this long, and as long as a failure is recorded. */
+const MIN_STREAM_MS = 1_000;
 /** Consecutive failures after which a backend is ejected as an outlier. */
 const FAILURES_TO_EJECT = 5;
 /**
@@ -65,10 +53,11 @@ class DecayingAverage {
   #weight = 0;
   #updatedAtMs = 0;
 
-  add(now: number, value: number): void {
+  /** A `weight` of 0 adds the time of a call that did not complete, as in the mean of censored observations. */
+  add(now: number, value: number, weight = 1): void {
     const decay = this.#decayFactor(now);
     this.#sum = this.#sum * decay + value;
-    this.#weight = this.#weight * decay + 1;
+    this.#weight = this.#weight * decay + weight;
     this.#updatedAtMs = now;
   }
 
@@ -90,6 +79,7 @@ class Backend {
   /** Sum of the times at which the calls in flight started. */
   startTimesSumMs = 0;
   consecutiveFailures = 0;
+  lastFailureAtMs = -Infinity;
   consecutiveEjections = 0;
   ejectedAtMs = -Infinity;
   ejectedUntilMs = -Infinity;
@@ -111,7 +101,11 @@ class Backend {
     // The average age of the calls in flight is a lower bound on their latency. This exposes an unresponsive
     // backend.
     const waitedMs = this.inFlightCount === 0 ? 0 : now - this.startTimesSumMs / this.inFlightCount;
-    return Math.max(waitedMs, this.latency.valueAt(now, averageMs));
+    // In a busy backend's average, the successes before its death would outweigh the failures for seconds.
+    const streakFactor = Math.max(0, this.consecutiveFailures - 1) * FAILURE_LATENCY_FACTOR;
+    const streakMs =
+      streakFactor === 0 ? 0 : averageMs * streakFactor * Math.exp((this.lastFailureAtMs - now) / DECAY_MS);
+    return Math.max(waitedMs, streakMs, this.latency.valueAt(now, averageMs));
   }
 }
 
@@ -150,16 +144,22 @@ export class Picker {
   }
 
   /** Returns null if there is no usable backend. Ejected ones are the last resort. */
-  pick(isUsable: (address: string) => boolean = () => true): PickedBackend | null {
+  pick(isUsable: (address: string) => boolean = () => true): BackendCall | null {
     const now = this.#platform.now();
     const isEligible = (backend: Backend): boolean => backend.ejectedUntilMs <= now && isUsable(backend.address);
     const first = this.#sample(isEligible, now) ?? this.#sampleByScan((backend) => isUsable(backend.address), now);
     if (first === undefined) return null;
-    const second = this.#sample((backend) => backend !== first && isEligible(backend), now);
     const averageMs = this.#averageLatencyMs(now);
+    const isSuspect = (backend: Backend): boolean =>
+      backend.latencyMs(now, averageMs) > averageMs * SUSPECT_LATENCY_FACTOR;
+    // Compare a suspect backend with a sound one. Otherwise several dead backends would outweigh one in slow start.
+    const sound = isSuspect(first)
+      ? this.#sample((backend) => isEligible(backend) && !isSuspect(backend), now)
+      : undefined;
+    const second = sound ?? this.#sample((backend) => backend !== first && isEligible(backend), now);
     const waitMs = (backend: Backend): number => backend.latencyMs(now, averageMs) * (backend.inFlightCount + 1);
     const isBetter = second !== undefined && waitMs(second) < waitMs(first) * PREFERENCE_RATIO;
-    return this.#startCall(isBetter ? second : first, now);
+    return this.#startCall(isBetter ? second : first);
   }
 
   status(): BackendStatus[] {
@@ -192,23 +192,26 @@ export class Picker {
     return candidates.find((backend) => (remainingWeight -= backend.weight(now)) < 0) ?? candidates.at(-1);
   }
 
-  #startCall(backend: Backend, startedMs: number): PickedBackend {
-    backend.inFlightCount++;
-    backend.startTimesSumMs += startedMs;
-    let hasEnded = false;
-    const end = (result: CallResult): void => {
-      if (result !== 'succeeded' && result !== 'failed' && result !== 'ignored') {
-        throw argumentTypeError('The result', result, "'succeeded', 'failed' or 'ignored'", "picked.end('succeeded')");
-      }
-      if (hasEnded) return;
-      hasEnded = true;
-      backend.inFlightCount--;
-      backend.startTimesSumMs = backend.inFlightCount === 0 ? 0 : backend.startTimesSumMs - startedMs;
-      const now = this.#platform.now();
-      if (result === 'succeeded') this.#onSuccess(backend, now, now - startedMs);
-      if (result === 'failed') this.#onFailure(backend, now, now - startedMs);
+  #startCall(backend: Backend): BackendCall {
+    const recorder = {
+      addInFlight: (sinceMs: number): void => {
+        backend.inFlightCount++;
+        backend.startTimesSumMs += sinceMs;
+      },
+      removeInFlight: (sinceMs: number): void => {
+        backend.inFlightCount--;
+        backend.startTimesSumMs = backend.inFlightCount === 0 ? 0 : backend.startTimesSumMs - sinceMs;
+      },
+      record: (result: CallResult, latencyMs: number): void => {
+        const now = this.#platform.now();
+        if (result === 'succeeded') this.#onSuccess(backend, now, latencyMs);
+        else if (result === 'failed') this.#onFailure(backend, now, latencyMs);
+        else backend.latency.add(now, latencyMs, 0);
+      },
+      streamAfterMs: (): number =>
+        Math.max(MIN_STREAM_MS, this.#averageLatencyMs(this.#platform.now()) * FAILURE_LATENCY_FACTOR),
     };
-    return { address: backend.address, end };
+    return new BackendCall(backend.address, recorder, this.#platform);
   }
 
   #onSuccess(backend: Backend, now: number, latencyMs: number): void {
@@ -222,6 +225,7 @@ export class Picker {
   #onFailure(backend: Backend, now: number, latencyMs: number): void {
     backend.latency.add(now, Math.max(latencyMs, this.#averageLatencyMs(now) * FAILURE_LATENCY_FACTOR));
     backend.consecutiveFailures++;
+    backend.lastFailureAtMs = now;
     const isWidespread = this.#failureRate.valueAt(now, 0) > WIDESPREAD_FAILURE_RATE;
     this.#failureRate.add(now, 1);
     const isEjected = backend.ejectedUntilMs > now;
