@@ -74,9 +74,8 @@ export class Slots extends SerializableState {
   readPage(fromIndex: number, maxCount: number, maxBytes: number): { accepted: AcceptedProposal[]; nextIndex: number } {
     const accepted: AcceptedProposal[] = [];
     let bytes = 0;
-    for (let index = fromIndex; index <= this.#lastIndex; index++) {
-      const proposal = this.get(index);
-      if (proposal === undefined) continue;
+    for (const index of this.#occupiedIndexes(fromIndex, this.#lastIndex)) {
+      const proposal = this.#slotAt(index).accepted;
       bytes += proposal.entry.command.length;
       if (accepted.length === maxCount || (accepted.length > 0 && bytes > maxBytes)) {
         return { accepted, nextIndex: index };
@@ -84,6 +83,17 @@ export class Slots extends SerializableState {
       accepted.push(proposal);
     }
     return { accepted, nextIndex: 0 };
+  }
+
+  /** Yields the indexes that have a slot, in ascending order. A restored cluster skips a billion, so gaps are not walked. */
+  *#occupiedIndexes(fromIndex: number, throughIndex: number): Generator<number> {
+    if (throughIndex - fromIndex < this.#slots.size) {
+      for (let index = fromIndex; index <= throughIndex; index++) if (this.#slots.has(index)) yield index;
+    } else {
+      yield* [...this.#slots.keys()]
+        .filter((index) => index >= fromIndex && index <= throughIndex)
+        .sort((a, b) => a - b);
+    }
   }
 
   /** Returns everything that was accepted from `fromIndex` on. */
@@ -118,7 +128,7 @@ export class Slots extends SerializableState {
   }
 
   compact(throughIndex: number): void {
-    for (let index = this.#baseIndex + 1; index <= throughIndex; index++) this.#slots.delete(index);
+    for (const index of this.#occupiedIndexes(this.firstIndex, throughIndex)) this.#slots.delete(index);
     this.#baseIndex = Math.max(this.#baseIndex, throughIndex);
     this.#lastIndex = Math.max(this.#lastIndex, throughIndex);
   }
