@@ -173,21 +173,17 @@ export class Audit extends SerializableState {
     for (const version of versions) {
       if (this.#wasDeleted(version)) this.#context.send(from, { type: 'deleted', key: version.key, tag: version.tag });
       if (store.hasSeen(version)) continue;
-      this.#context.observeTag(version.tag);
-      if (version.dot !== null) durableVersions.push(version);
-      else if (this.#mayAccept(version, collected)) {
-        store.putWeak(version);
-        counters.auditRepairs++;
+      if (version.dot !== null) {
+        durableVersions.push(version);
+        continue;
       }
+      this.#context.observeTag(version.tag);
+      if (!this.#mayAccept(version, collected)) continue;
+      store.putWeak(version);
+      counters.auditRepairs++;
     }
     counters.auditRepairs += durableVersions.length;
-    if (durableVersions.length > 0) {
-      this.#context.persist(
-        { type: 'install', versions: durableVersions, vector: null },
-        { type: 'nothing' },
-        this.#onDurable,
-      );
-    }
+    this.#context.installMissing(durableVersions, this.#onDurable);
   }
 
   /** Whether this member has deleted the durable value `version` and already collected the tombstone. */

@@ -529,6 +529,13 @@ export class RegistersContext extends SerializableState {
     );
   }
 
+  /** Logs the durable versions that a comparison with a peer has shown to be missing here. */
+  installMissing(versions: readonly Version[], onDurable: OnDurable): void {
+    if (versions.length === 0) return;
+    for (const { tag } of versions) this.observeTag(tag);
+    this.persist({ type: 'install', versions, vector: null }, { type: 'nothing' }, onDurable);
+  }
+
   /**
    * Advances the hybrid clock past a received tag, unless the tag is too far ahead. The version is accepted either way.
    */

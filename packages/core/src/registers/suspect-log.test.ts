@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
+import { compareTags } from './version.ts';
 
 const SECOND = 1_000 * MS;
 
@@ -103,4 +104,24 @@ it('all logs may be damaged after a member was removed', () => {
   for (const id of [1, 2, 3]) cluster.start(id);
   cluster.run(2 * SECOND);
   expect(read(1)).toBe('old');
+});
+
+it('a write is ordered after a lost one that the comparison has fetched, even if the clock was set back', () => {
+  const { cluster, damage } = startCluster();
+  const tagOf = (requestId: number) => {
+    cluster.deliver();
+    const outcome = cluster.outcomes.get(requestId);
+    return outcome !== undefined && 'tag' in outcome ? outcome.tag : null;
+  };
+  cluster.member(2).wallMs += 450;
+  const lostTag = tagOf(cluster.write(2, 'k', 'new', 'strong'));
+  cluster.member(2).wallMs -= 450;
+  cluster.shouldDrop = () => true;
+  damage(2);
+  // This write uses the lost one's dot, so no pull fetches that.
+  tagOf(cluster.write(2, 'x', 'new', 'eventual'));
+  cluster.heal();
+  while (cluster.replica(2).status().isLogSuspect) cluster.run(10 * MS);
+  expect(tagOf(cluster.read(2, 'k', 'eventual'))).toEqual(lostTag);
+  expect(compareTags(tagOf(cluster.write(2, 'y', 'new', 'eventual')), lostTag)).toBeGreaterThan(0);
 });

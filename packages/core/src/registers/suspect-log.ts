@@ -110,8 +110,7 @@ export class SuspectLog extends SerializableState {
       ...page.versions.filter((version) => version.dot !== null && !store.hasSeen(version)),
       ...deletedVersions.map((version) => this.#createTombstone(version)),
     ];
-    if (versions.length > 0)
-      this.#context.persist({ type: 'install', versions, vector: null }, { type: 'nothing' }, this.#onDurable);
+    this.#context.installMissing(versions, this.#onDurable);
     Object.assign(comparison, { round: round + 1, afterKey: lastKey, isDone: lastKey === null });
     this.#requestPage(from, comparison);
     this.#finishIfDone();
