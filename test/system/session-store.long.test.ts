@@ -178,6 +178,19 @@ test.each([
   expect([await createStore().get('a'), onDegraded.mock.calls]).toEqual([null, []]);
 });
 
+test.each([
+  ['throws', () => JSON.parse('')],
+  ['rejects', () => Promise.reject(new Error('The log is closed.'))],
+])('a call succeeds if onDegraded %s', async (_, onDegraded) => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  const degrade = async (send) => ({ ...(await send()), isDegraded: true });
+  const store = new RegisterStore(intercept(degrade, degrade, degrade), { onDegraded });
+  await store.set('a', create('ann'));
+  expect((await store.get('a')).user).toBe('ann');
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('onDegraded'), { code: 'CallbackFailed' }]]);
+});
+
 test('a slow save that overtakes a later one does not end the session', async () => {
   const store = new RegisterStore(registers);
   const overtaken = async (send) => {

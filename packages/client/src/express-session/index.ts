@@ -1,6 +1,7 @@
 /** `@polder/client/express-session`: a store for express-session on the registers (docs/guides/sessions.md). */
 /* oxlint-disable typescript/no-misused-promises -- `Store` ignores the results, and `#run` handles their rejections. */
 import expressSession, { type SessionData, type Store } from 'express-session';
+import { callListenerSafely } from '../recipes/shared/user-callbacks.ts';
 import { isTransient } from '../registers/call.ts';
 import type { Registers } from '../registers/types.ts';
 import type { Duration } from '../store/types.ts';
@@ -167,7 +168,7 @@ export class RegisterStore extends expressSession.Store {
       try {
         const value = await perform(call);
         if (call.hasLostMajority && !isLast) continue;
-        if (call.isDegraded) this.#options.onDegraded?.(operation);
+        if (call.isDegraded) callListenerSafely('onDegraded', () => this.#options.onDegraded?.(operation));
         return value;
       } catch (error) {
         if (isLast || !(error instanceof ClientError && error.outcome === 'unknown' && isTransient(error))) throw error;
