@@ -36,7 +36,8 @@ const MAX_MISSED_IDS = 10_000;
 const VALIDATORS = {
   ttl: (value: unknown, name: string) => void (typeof value === 'function' || secondsToMs(value, name)),
   disableTouch: requireType('boolean'),
-  maxLifetime: (value: unknown, name: string) => void toMilliseconds(value as Duration, name),
+  /** The constructor validates it by converting it. */
+  maxLifetime: () => undefined,
   onDegraded: checkFunction,
 };
 
@@ -60,7 +61,11 @@ export class RegisterStore extends expressSession.Store {
     const { prefix = 'sess:', maxLifetime = '30d', timeout } = options;
     this.#registers = registers;
     this.#options = options;
-    this.#settings = { prefix, timeout, maxLifetimeMs: toMilliseconds(maxLifetime, 'The option maxLifetime') };
+    this.#settings = {
+      prefix,
+      timeout,
+      maxLifetimeMs: toMilliseconds(maxLifetime, 'The option maxLifetime of RegisterStore'),
+    };
   }
 
   /** @internal */
