@@ -104,7 +104,7 @@ export interface RegisterResponseMetadata {
   readonly token: Uint8Array | null;
 }
 
-interface TimeLeft {
+export interface TimeLeft {
   /** The time until the value expires, by the coordinator's clock. Absent if it never does. */
   readonly ttlMs?: number;
 }

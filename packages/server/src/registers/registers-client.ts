@@ -14,6 +14,7 @@ import {
   type SiblingRequestOptions,
   type Tag,
 } from '@polder/core/registers';
+import type { TimeLeft } from '@polder/core/registers/internal';
 import {
   ANYTHING,
   COUNT,
@@ -85,11 +86,6 @@ export type RegisterRangeOptions = RegisterReadOptions & {
 /** The result of a write or deletion, including how it was served. */
 export interface RegisterWriteResult extends RegisterResponseMetadata {
   readonly tag: string;
-}
-
-interface TimeLeft {
-  /** The time until the value expires. Absent if it never does. */
-  readonly ttlMs?: number;
 }
 
 export interface RegisterReadResult extends RegisterResponseMetadata, TimeLeft {
