@@ -99,3 +99,6 @@ export function adviceFor(code: RegisterErrorCode): string {
       return code satisfies never;
   }
 }
+
+/** Why a member is not ready until it has opened its registers. */
+export const NOT_OPEN_REASON = 'the registers are not open yet';

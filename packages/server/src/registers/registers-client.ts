@@ -27,7 +27,7 @@ import {
 import { deepClone, isUint8Array } from '../base/deep-clone.ts';
 import { toMs } from '../base/duration.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
-import { invalidRequest, RegisterError } from './error.ts';
+import { invalidRequest, NOT_OPEN_REASON, RegisterError } from './error.ts';
 import type { RegistersService } from './registers-service.ts';
 import { buildRegistersStatus, type RegistersStatus } from './registers-status.ts';
 import { formatTag, parseTag } from './tag.ts';
@@ -263,7 +263,7 @@ export class RegistersClient {
 
   /** Returns why clients should use another member's registers, or null if these are ready. No leader is needed. */
   whyNotReady(): string | null {
-    return this.#service === null ? 'the registers are not open yet' : this.#service.whyNotReady();
+    return this.#service === null ? NOT_OPEN_REASON : this.#service.whyNotReady();
   }
 
   /** Whether this member's reads stay out of date, because its heap has no room for the writes of its peers. */

@@ -20,7 +20,7 @@ import type { SectionSource } from '../storage/backup/backup.ts';
 import { openRegistersSection } from './backup.ts';
 import { Capacity, type MemberSpace } from './capacity.ts';
 import { type EngineOptions, type MemberHost, RegistersEngine } from './engine.ts';
-import { adviceFor, RegisterError, type RegisterErrorCode } from './error.ts';
+import { adviceFor, NOT_OPEN_REASON, RegisterError, type RegisterErrorCode } from './error.ts';
 import { type ClusterView, MembershipSynchronizer } from './membership-synchronizer.ts';
 import { RegisterMetrics } from './metrics.ts';
 import { formatTag } from './tag.ts';
@@ -240,10 +240,9 @@ export class RegistersService {
   }
 
   /** Returns why clients should use another member's registers, or null if these are ready. */
-  whyNotReady(): string | null {
-    const status = this.status();
+  whyNotReady(status = this.status()): string | null {
     if (this.#failure !== null) return `the registers have failed: ${this.#failure.message}`;
-    if (status === null) return 'the registers are not open yet';
+    if (status === null) return NOT_OPEN_REASON;
     if (status.isShortOfMemory)
       return "the heap has no room for the other members' writes, so reads are out of date. Restart this member with a higher --max-old-space-size";
     if (this.isDiskFull) return "the disk has no room for the other members' writes. Free some space";

@@ -71,7 +71,7 @@ export function buildRegistersStatus(
   return {
     state,
     failure: failure?.message ?? null,
-    notReady: service.whyNotReady(),
+    notReady: service.whyNotReady(status),
     peers,
     logBytes,
     liveBytes: service.usage.liveBytes,
