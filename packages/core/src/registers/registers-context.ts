@@ -514,7 +514,8 @@ export class RegistersContext extends SerializableState {
 
   /** What operators are told about the wall clock. */
   get reportedClockState(): ClockState {
-    return this.clockState === 'trusted' && this.isClockBehindLog ? 'behind' : this.clockState;
+    const { clockState } = this;
+    return clockState === 'trusted' && this.isClockBehindLog ? 'behind' : clockState;
   }
 
   /** Warns each time that the clock goes wrong. */
