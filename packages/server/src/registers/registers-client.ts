@@ -267,7 +267,7 @@ export class RegistersClient {
   }
 
   /** Whether this member's reads stay out of date, because its heap has no room for the writes of its peers. */
-  isBehindForLackOfRoom(): boolean {
+  isShortOfMemory(): boolean {
     return this.#service?.isShortOfMemory ?? false;
   }
 

@@ -109,7 +109,7 @@ export function registersMethods(registers: RegistersClient | null, store: Store
 
 /** Rejects a read at a member that stays behind. A client asks for readiness only when it connects. */
 function requireCurrent(registers: RegistersClient): RegistersClient {
-  if (!registers.isBehindForLackOfRoom()) return registers;
+  if (!registers.isShortOfMemory()) return registers;
   throw new RegisterError('NotServed', 'notApplied', {
     message: `This member is not ready: ${registers.whyNotReady()}.`,
   });
