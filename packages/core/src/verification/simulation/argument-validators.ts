@@ -20,7 +20,10 @@ export const PROTOCOL = objectWith(
   'members',
 );
 export const WORKLOAD = objectWith('a workload, such as kv.registers()', 'begin', 'next');
-export const FAULT_SOURCE = objectWith('a fault, such as crash() or network.any()', 'plan');
+export const FAULT_SOURCE = createValidator(
+  (value) => typeof Object(value).plan === 'function',
+  'a fault, such as crash() or network.any()',
+);
 export const SPEC = objectWith('the spec field of a scenario', 'options', 'checks');
 export const TRACE = objectWith('a trace, as returned by parseTrace()', 'seed', 'script');
 export const REPORT = objectWith('a report, as returned by scenario.run()', 'violations', 'sometimes');

@@ -1,5 +1,6 @@
-import { checkArgument, FUNCTION, looseFields, STRING } from '../../../base/argument-checks.ts';
+import { checkArgument, STRING } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
+import { FAULT_SOURCE } from '../argument-validators.ts';
 import { createFaultSource, type FaultAction, type FaultContext, type FaultSource } from './source.ts';
 
 /**
@@ -13,7 +14,7 @@ export function aimAt(group: string, source: FaultSource, ...surplus: never[]): 
     throw new PolderError('InvalidArgument', `\`aimAt\` takes one fault. Aim each by itself, as in ${example}.`);
   }
   checkArgument(STRING, group, 'group', usage);
-  checkArgument(looseFields({ plan: FUNCTION }, 'plan'), source, 'source', usage);
+  checkArgument(FAULT_SOURCE, source, 'source', usage);
   return createFaultSource(`${source.name} at ${group}`, source.weight, (context, randomInt) => {
     const ids = findGroup(context, group);
     const steps = source.plan({ ...context, ids, leader: () => context.leader(ids) }, randomInt);
