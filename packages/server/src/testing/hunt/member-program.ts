@@ -3,8 +3,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvStateMachine } from '@polder/core/kv';
-import { startMember } from '../../embed/member/member.ts';
-import { optionsToRejoin } from '../../host/membership/self-replacement.ts';
+import { runMember } from '../../embed/member/run-member.ts';
 import { FileDisk } from '../../storage/disk/file-disk.ts';
 import { BUGS } from './bugs.ts';
 import { oracle } from './current-oracle.ts';
@@ -83,15 +82,14 @@ function supervise(placement, dataDirectory) {
 }
 
 /** Resolves with the error that stopped the member, or with null. */
-async function serve(placement, options) {
-  member = await startMember(options, environment);
-  oracle.members[name] = member;
-  const timer = setInterval(() => supervise(placement, options.dataDirectory), 1_000);
-  const error = await member.stopped;
-  clearInterval(timer);
-  member = null;
-  const rejoinOptions = stopController.signal.aborted ? null : optionsToRejoin(options, error);
-  return rejoinOptions === null ? error : serve(placement, rejoinOptions);
+function serve(placement, options) {
+  let timer;
+  return runMember(options, environment, (current) => {
+    member = current;
+    if (member === null) return clearInterval(timer);
+    oracle.members[name] = member;
+    timer = setInterval(() => supervise(placement, options.dataDirectory), 1_000);
+  });
 }
 
 async function runPlacement(placement) {
