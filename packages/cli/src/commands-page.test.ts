@@ -62,7 +62,9 @@ const allOptions = withSubcommands(program).flatMap(({ options }) => options);
 const settings = addMemberFlags(new Command()).options.map(optionKey);
 const isConnectionFlag = ({ helpGroupHeading }: Option): boolean => helpGroupHeading === CONNECTION_FLAGS_HEADING;
 const isSetting = (option: Option): boolean => settings.includes(optionKey(option));
+/** A flag with choices stays with each command, because only a command's help lists the choices. */
 const isCommon = (option: Option): boolean =>
+  option.argChoices === undefined &&
   !isConnectionFlag(option) &&
   allOptions.filter((other) => !isConnectionFlag(other) && optionKey(other) === optionKey(option)).length >=
     COMMON_FLAG_MIN_COMMANDS;
