@@ -83,8 +83,11 @@ export class MemberConnection {
     );
     try {
       if (!leaderless && endpoint.clusterId !== null) await connection.#checkCluster(endpoint.clusterId);
-      await connection.refreshMembers(CONNECT_TIMEOUT_MS);
-      if (!leaderless && dialOptions.user === undefined) await connection.#checkAccess();
+      const isAnonymous = !leaderless && dialOptions.user === undefined;
+      await Promise.all([
+        connection.refreshMembers(CONNECT_TIMEOUT_MS),
+        isAnonymous ? connection.#checkAccess() : null,
+      ]);
       return connection;
     } catch (error) {
       connection.close();
