@@ -1,7 +1,7 @@
 /** The gRPC client, at a round trip of 1.5 s from a healthy cluster in the simulator. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { LOCAL_LATENCY } from '@polder/core/simulator';
+import { LOCAL_LATENCY, NORMAL_NETWORK } from '@polder/core/simulator';
 import { simulatedCluster } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { root } from '@polder/test-support/tree';
@@ -46,4 +46,28 @@ async function runClient(body: string, onEvent = (_view) => true) {
 
 test('a client connects within the default timeout', async () => {
   expect(await runClient('')).toBeNull();
+});
+
+test('the first lease is granted within the default timeout, and renewed over one connection', async () => {
+  const body = `
+    const lease = await store.lease({ ttl: '10s' });
+    await sleep(30_000);
+    assert.deepStrictEqual([lease.lost.aborted, dialCount], [false, 2]);`;
+  expect(await runClient(body)).toBeNull();
+});
+
+test('a lock is released while its connection is being replaced, because the link has turned slow', async () => {
+  // The first renewal is due after a third of the ttl, and counts as unanswered a second later.
+  const body = `
+    await sleep(20_000 - performance.now());
+    const lock = await store.lock('a');
+    await sleep(4_500);
+    assert.strictEqual(dialCount, 3);
+    await lock.release();`;
+  const slowDownLater = ({ simulation }) => {
+    const latency = simulation.nowUs < seconds(21) ? LOCAL_LATENCY : LATENCY;
+    simulation.setNetworkConditions({ ...NORMAL_NETWORK, latency });
+    return true;
+  };
+  expect(await runClient(body, slowDownLater)).toBeNull();
 });

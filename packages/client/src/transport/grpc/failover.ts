@@ -107,6 +107,11 @@ export class Failover {
     }
   }
 
+  /** Begins to connect in the background, unless there is a connection. */
+  preconnect(): void {
+    if (this.usableConnection === null) void this.#reconnect();
+  }
+
   /** Sends new requests to another member. Requests in flight may still complete on the old connection. */
   failOver(connection: MemberConnection, reason: string): void {
     // The client has already failed over from this connection.

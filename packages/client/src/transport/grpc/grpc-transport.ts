@@ -21,6 +21,7 @@ export interface GrpcTransportOptions {
 
 export class GrpcTransport extends RemoteTransport {
   readonly #clock: Clock;
+  readonly #requestConnections: Failover;
   readonly #streamConnections: Failover;
   readonly #leaseRequestSender: RequestSender;
   readonly #batcher: Batcher | null;
@@ -33,6 +34,7 @@ export class GrpcTransport extends RemoteTransport {
   }: GrpcTransportOptions) {
     super({ clock, unaryConnections, streamConnections, codecs: protobufCodecs });
     this.#clock = clock;
+    this.#requestConnections = unaryConnections;
     this.#streamConnections = streamConnections;
     this.#leaseRequestSender = new RequestSender(streamConnections, clock, this.closeSignal);
     this.#batcher = BatcherClass === null ? null : new BatcherClass(this.sender);
@@ -53,9 +55,17 @@ export class GrpcTransport extends RemoteTransport {
   lease({ ttlSeconds, keepAlive }: LeaseOptions): Promise<Lease> {
     return requestLease({ clock: this.#clock, keepAlive, signal: this.closeSignal }, () =>
       grantLease(
-        { sender: this.#leaseRequestSender, failover: this.#streamConnections, clock: this.#clock },
+        { pickSender: () => this.#pickLeaseSender(), failover: this.#streamConnections, clock: this.#clock },
         ttlSeconds,
       ),
     );
+  }
+
+  /** Grants and revocations use the connection for requests while their own opens, which takes three round trips. */
+  #pickLeaseSender(): RequestSender {
+    if (this.#streamConnections.usableConnection !== null || this.#requestConnections.usableConnection === null)
+      return this.#leaseRequestSender;
+    this.#streamConnections.preconnect();
+    return this.sender;
   }
 }

@@ -20,16 +20,18 @@ import type { MemberConnection } from './member-connection.ts';
 const KEEP_ALIVE_TIMEOUT_MS = 60_000;
 
 interface LeaseContext {
-  /** Sends requests over the connection for watches and leases. */
-  readonly sender: RequestSender;
+  /** Returns the sender for a grant or a revocation. */
+  readonly pickSender: () => RequestSender;
   readonly failover: Failover;
   readonly clock: Clock;
 }
 
-export async function grantLease({ sender, failover, clock }: LeaseContext, ttlSeconds: number): Promise<Grant> {
+export async function grantLease({ pickSender, failover, clock }: LeaseContext, ttlSeconds: number): Promise<Grant> {
   const request = LeaseGrantRequest.encode({ TTL: BigInt(ttlSeconds), ID: 0n }).finish();
   // Send the grant as a 'read', so that it is retried. That is safe, because an orphaned lease simply expires.
-  const response = LeaseGrantResponse.decode(await sender.call('read', '/etcdserverpb.Lease/LeaseGrant', request, {}));
+  const response = LeaseGrantResponse.decode(
+    await pickSender().call('read', '/etcdserverpb.Lease/LeaseGrant', request, {}),
+  );
   const { ID: id } = response;
   const keepAlive = new KeepAliveCalls(id, failover, clock);
   return {
@@ -40,7 +42,7 @@ export async function grantLease({ sender, failover, clock }: LeaseContext, ttlS
       const revokeRequest = LeaseRevokeRequest.encode({ ID: id }).finish();
       try {
         // Revoking is idempotent, so it can be sent as a 'read', which is retried.
-        await sender.call('read', '/etcdserverpb.Lease/LeaseRevoke', revokeRequest, { signal });
+        await pickSender().call('read', '/etcdserverpb.Lease/LeaseRevoke', revokeRequest, { signal });
       } catch (error) {
         if (!(error instanceof ClientError) || error.code !== 'LeaseLost') throw error;
       }

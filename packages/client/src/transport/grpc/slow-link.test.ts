@@ -72,7 +72,7 @@ test.each([
 ])('a keep-alive that is retried after %i ms on a slow link causes %i failovers', async (retryAfterMs, count) => {
   const { connection } = await openSlowConnection(20_000);
   const failover = { getConnection: async () => connection, failOver: vi.fn() };
-  const context = { sender: { call: async () => EMPTY }, failover, clock: systemClock };
+  const context = { pickSender: () => ({ call: async () => EMPTY }), failover, clock: systemClock };
   const { renew } = await grantLease(context as never, 10);
   const { signal } = new AbortController();
   void renew(signal);
