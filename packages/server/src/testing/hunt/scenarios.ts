@@ -23,6 +23,7 @@ import {
 import { HOSTS, SERVICE_COUNT } from './hosts.ts';
 import { beginIncident, strikeSnapshot } from './incidents.ts';
 import { Oracle } from './oracle.ts';
+import { ProgressOracle } from './progress-oracle.ts';
 import { RECIPES, StoreOracle } from './store-oracle.ts';
 
 const RARE_RECIPES = ['transfer', 'compact', 'changeMembers'];
@@ -54,9 +55,17 @@ function withOracle(replicas, create, options) {
     createOracle = create;
     return replicas;
   };
-  return scenario({ replicas: prepareRun, timeoutUs: seconds(20), timeScaleUs: seconds(0.7), ...options })
-    .always({ name: 'Oracle', holds: () => findOracle().check() ?? true })
-    .eventually('every member votes, serves and holds the same data', { withinUs: seconds(45) });
+  return scenario({ replicas: prepareRun, timeoutUs: seconds(20), timeScaleUs: seconds(0.7), ...options }).always({
+    name: 'Oracle',
+    holds: () => findOracle().check() ?? true,
+  });
+}
+
+/** Like `withOracle`, and the members must settle after the faults. */
+function withAudit(replicas, create, options) {
+  return withOracle(replicas, create, options).eventually('every member votes, serves and holds the same data', {
+    withinUs: seconds(45),
+  });
 }
 
 const locate = (file) => new URL(file, import.meta.url);
@@ -78,10 +87,11 @@ const memberHost = (name) => ({
   needsMajority: true,
   quiet: true,
 });
+const memberHosts = Object.fromEntries(HOSTS.map((name) => [name, memberHost(name)]));
 const cluster = await program(locate('service-program.ts'), {
   members: SERVICE_COUNT,
   hosts: {
-    ...Object.fromEntries(HOSTS.map((name) => [name, memberHost(name)])),
+    ...memberHosts,
     operator: { file: locate('operator-program.ts'), reliable: true, quiet: true },
   },
   operation: callService,
@@ -109,7 +119,7 @@ function storeScenario(name, { faultPhaseUs, thinkUs, bug, onFormed = () => {} }
     poll();
     return created;
   };
-  return withOracle(cluster, create, { name, clients: 4, thinkUs, faultPhaseUs })
+  return withAudit(cluster, create, { name, clients: 4, thinkUs, faultPhaseUs })
     .workload({ ...directWorkload(name, 'cas-register', chooseStoreOperation), unrecorded: new Set(RECIPES) })
     .check(linearizable());
 }
@@ -168,7 +178,7 @@ export function createDivergedMember(bug) {
     ...source,
     plan: (context, draw) => (findOracle().isFormed ? source.plan(context, draw) : []),
   });
-  return withOracle(cluster, create, { name: 'diverged-member', faultPhaseUs, timeScaleUs: seconds(2) })
+  return withAudit(cluster, create, { name: 'diverged-member', faultPhaseUs, timeScaleUs: seconds(2) })
     .faults(...[crash(), pause(), partition()].map((source) => afterPut(atCluster(source))))
     .sometimes('the alarm is raised', hasOccurred('CorruptCluster'));
 }
@@ -176,6 +186,21 @@ export function createDivergedMember(bug) {
 export const randomFaults = createRandomFaults();
 export const aimedFaults = createAimedFaults();
 export const divergedMember = createDivergedMember();
+
+// ── progress while a condition lasts ────────────────────────────────────────────────────────────────────────────────
+
+const CONDITION_US = seconds(120);
+const recipeServices = await program(locate('recipes-program.ts'), {
+  members: SERVICE_COUNT,
+  hosts: memberHosts,
+  operation: callService,
+});
+
+export const lastingConditions = withOracle(
+  recipeServices,
+  (simulation) => new ProgressOracle(simulation, { faultPhaseUs: CONDITION_US }),
+  { name: 'lasting-conditions', faultPhaseUs: CONDITION_US },
+);
 
 // ── embedded state machines ─────────────────────────────────────────────────────────────────────────────────────────
 
@@ -216,7 +241,7 @@ const services = await program(locate('embedded-program.ts'), {
   settled: findDisagreement,
 });
 
-export const embeddedState = withOracle(services, createEmbeddedOracle, {
+export const embeddedState = withAudit(services, createEmbeddedOracle, {
   name: 'embedded-state',
   clients: 3,
   thinkUs: seconds(0.4),

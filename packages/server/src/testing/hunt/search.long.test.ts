@@ -7,6 +7,7 @@ import {
   createDivergedMember,
   divergedMember,
   embeddedState,
+  lastingConditions,
   randomFaults,
 } from './scenarios.ts';
 
@@ -16,6 +17,7 @@ test.each([
   ['aimed faults (RI38 RI40 RI42)', aimedFaults, 4],
   ['a diverged member (I6)', divergedMember, 3],
   ['embedded state', embeddedState, 8],
+  ['lasting conditions', lastingConditions, 3],
 ])('the shipped member keeps its promises in the scenario %s', async (_, scenario, sample) => {
   const { violations } = await run(scenario, { seeds: seedCount({ sample, full: 5 * sample }) });
   expect(violations).toEqual([]);
