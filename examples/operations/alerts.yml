@@ -107,6 +107,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has no connection with peer {{ $labels.Remote }}"
+      - alert: PolderLinkBroken
+        expr: polder_peer_relays{job="polder"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} reaches peer {{ $labels.To }} only through other members"
       - alert: PolderEventLoopBusy
         expr: rate(polder_event_loop_busy_seconds_total{job="polder"}[5m]) > 0.9
         for: 10m

@@ -30,7 +30,11 @@ export const CHANNELS = {
   sqlite: 9,
 
   // The remaining numbers are reserved for the transport.
-  /** Keep-alives on an idle connection. */
+  /** The first frame on a connection to a relay (transport/tunnels). */
+  tunnel: 0xfb,
+  /** The first frame of a handshake through a tunnel. */
+  relayedHello: 0xfc,
+  /** Keep-alives on an idle connection. One with a payload is also a route request. */
   keepAlive: 0xfd,
   /** The accepting side's rejection of a handshake. */
   rejection: 0xfe,

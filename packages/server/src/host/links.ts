@@ -35,6 +35,10 @@ export function createLinkFaults(
             if (rule.mode === 'clear') activeRules.delete(`${name} ${direction}`);
             else activeRules.set(`${name} ${direction}`, rule);
           }
+          transport.setLinkBroken(
+            id,
+            ['in', 'out'].some((direction) => activeRules.get(`${name} ${direction}`)?.mode === 'break'),
+          );
         }
       }
     },

@@ -95,6 +95,11 @@ export interface EmbeddedOptions {
    * https.
    */
   readonly listenPeerUrls?: readonly string[];
+  /**
+   * While the link to a peer is broken, connects to it through other members, and relays for them in turn
+   * (docs/concepts/failures.md). Default: true.
+   */
+  readonly tunnels?: boolean;
   /** Election and heartbeat timing, and the timeout of proposals. */
   readonly timing?: Partial<RaftTiming>;
   /**
@@ -218,6 +223,7 @@ const OPTION_VALIDATORS: FieldValidators<EmbeddedOptions & Placement> = {
     heartbeatUs: MICROSECONDS,
     proposalTimeoutUs: MICROSECONDS,
   }),
+  tunnels: BOOLEAN,
   leaseReads: BOOLEAN,
   slowRequestMs: orNull(MILLISECONDS),
   eventLog: fields<EventLogOptions>({ file: WELL_FORMED_STRING, maxBytes: BYTE_COUNT }, 'file'),

@@ -1,5 +1,6 @@
 /** A member's connections to its admitted peers, multiplexed into channels. */
 import { assert, type DriverStatus, type Network, protocolOf } from '@polder/core';
+import { DEFAULT_TIMING } from '@polder/core/internal';
 import { MemberEventLog } from '../causality/member-event-log.ts';
 import { PLAIN_TCP, tlsSockets } from '../transport/peer-sockets.ts';
 import { PeerTransport } from '../transport/peer-transport.ts';
@@ -27,6 +28,7 @@ export class PeerLinks {
   readonly transport: MemberTransport;
   readonly eventLog: MemberEventLog | null = null;
   readonly #sender: Pick<MemberTransport, 'send'>;
+  readonly #nameOf: (id: number) => string;
   readonly #channels = new Map<number, FrameListener>();
 
   /** Throws `InvalidOptions`. */
@@ -39,7 +41,10 @@ export class PeerLinks {
       this.eventLog?.received(from, channel, frame);
       this.#channels.get(channel)?.(from, directoryId, frame);
     };
+    const nameOf = (id: number): string => clusterMembers.byId(id)?.name ?? `member ${id}`;
+    this.#nameOf = nameOf;
     if (network === undefined && self.peerPort !== undefined) {
+      const electionTimeoutMs = (options.timing?.electionTimeoutUs ?? DEFAULT_TIMING.electionTimeoutUs) / 1_000;
       this.tcp = new PeerTransport({
         directory,
         admission,
@@ -54,6 +59,7 @@ export class PeerLinks {
         about: withDefaultAddresses(self),
         joins: () => clusterMembers.isJoiner,
         peers: clusterMembers.peers(),
+        tunnels: options.tunnels === false ? undefined : { electionTimeoutMs, nameOf },
         directoryOf: (id) => clusterMembers.byId(id)?.directory ?? 0,
         logger,
       });
@@ -61,7 +67,6 @@ export class PeerLinks {
     const localTransport = network?.join(clusterMembers.handshake, directory, onFrame);
     this.transport = admission.wrapTransport(this.tcp ?? localTransport ?? NO_PEERS);
     if (eventLog !== undefined) {
-      const nameOf = (id: number): string => clusterMembers.byId(id)?.name ?? `member ${id}`;
       const protocol = protocolOf(options.consensus);
       this.eventLog = new MemberEventLog({ ...eventLog, member: self.name, protocol, nameOf, status, logger });
     }
@@ -78,5 +83,12 @@ export class PeerLinks {
   /** Returns the ids of the connected peers. */
   reachable(): readonly number[] {
     return this.transport.reachable();
+  }
+
+  /** Returns the names of the peers that are reached through a tunnel, and of their relays. */
+  relayed(): { readonly name: string; readonly relays: readonly string[] }[] {
+    return (this.tcp?.traffic() ?? [])
+      .filter(({ relays }) => relays.length > 0)
+      .map(({ peer, relays }) => ({ name: this.#nameOf(peer), relays: relays.map(this.#nameOf) }));
   }
 }

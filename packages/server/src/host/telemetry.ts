@@ -153,6 +153,11 @@ export class MemberTelemetry {
       'Whether a peer is connected.',
       traffic.map(({ peer, reachable }) => [{ Local: local, Remote: formatEtcdId(peer) }, reachable ? 1 : 0] as const),
     );
+    out.gauge(
+      'polder_peer_relays',
+      'Members that relay the connection to a peer, because the direct link is broken.',
+      seriesByPeer('To', ({ relays }) => relays.length),
+    );
     out.histogram(
       'etcd_network_peer_round_trip_time_seconds',
       'Time to open a TCP connection to a peer.',

@@ -305,6 +305,9 @@ export class MemberStore implements Store {
       get peersReachable() {
         return host.links.reachable().flatMap((id) => host.addressesOf(id)?.name ?? []);
       },
+      get peersRelayed() {
+        return host.links.relayed();
+      },
       configuration: { index: configurationIndex, joint, nextMember },
     };
   }

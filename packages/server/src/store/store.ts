@@ -87,6 +87,8 @@ export interface StoreStatus {
   readonly leaderChanges: number;
   /** Names of the connected peers. */
   readonly peersReachable: readonly string[];
+  /** The connected peers whose direct link is broken, with the members that relay the messages to each. */
+  readonly peersRelayed: readonly { readonly name: string; readonly relays: readonly string[] }[];
   readonly configuration: {
     /** Log index of the configuration entry; 0 for the first configuration. */
     readonly index: number;

@@ -35,6 +35,8 @@ export interface ConnectionOptions {
    * side only receives frames.
    */
   readonly isOutbound: boolean;
+  /** Whether this side opened the connection through a tunnel. */
+  readonly isRelayed?: boolean;
   readonly localHello: Omit<Hello, 'to'>;
   /** The admission data that this side sends in a frame right after its hello. */
   readonly greeting?: Uint8Array;
@@ -47,11 +49,19 @@ export interface ConnectionOptions {
   readonly onFrame: (hello: Hello, channel: number, payload: Uint8Array) => void;
   /** Called when the other side rejects the handshake. */
   readonly onRejected?: (rejection: HandshakeRejection) => void;
+  /** Returns whether a member may connect by this route. If not, its connection is closed without a reason. */
+  readonly accepts?: (member: number, isRelayed: boolean) => boolean;
+  /** Called if the first frame is a tunnel request. Returns whether the callee has taken over the socket. */
+  readonly onTunnelRequest?: (request: Uint8Array) => boolean;
   /** Called once, whatever ended the connection. `wasOpen` says whether the handshake had succeeded. */
   readonly onClose: (wasOpen: boolean) => void;
 }
 
 export class Connection {
+  /** Whether the connection runs through other members. */
+  isRelayed: boolean;
+  /** When the latest bytes arrived. */
+  lastReadAtMs = 0;
   readonly #options: ConnectionOptions;
   readonly #reader = new FrameReader(MAX_HANDSHAKE_FRAME_BYTES);
   readonly #preamble = new Uint8Array(PREAMBLE_BYTES);
@@ -64,6 +74,7 @@ export class Connection {
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
+    this.isRelayed = options.isRelayed ?? false;
     const { socket } = options;
     const reason =
       options.isOutbound && options.to !== ANY_MEMBER ? describeUnresponsivePeer(options.to) : 'no handshake in time';
@@ -115,8 +126,8 @@ export class Connection {
   }
 
   #sendHello(to: number, includeGreeting: boolean): void {
-    const { socket, localHello, greeting = null } = this.#options;
-    socket.write(encodeHelloAndGreeting({ ...localHello, to }, includeGreeting ? greeting : null));
+    const { socket, localHello, greeting = null, isRelayed } = this.#options;
+    socket.write(encodeHelloAndGreeting({ ...localHello, to }, includeGreeting ? greeting : null, isRelayed));
   }
 
   #onError(error: Error): void {
@@ -128,6 +139,7 @@ export class Connection {
 
   #onData(chunk: Uint8Array): void {
     if (this.#isClosed) return;
+    this.lastReadAtMs = performance.now();
     this.#options.counters.bytesReceived += chunk.length;
     let rest = chunk;
     if (this.#preambleBytesRead < PREAMBLE_BYTES) {
@@ -171,7 +183,8 @@ export class Connection {
   }
 
   #onHandshake(channel: number, payload: Uint8Array): void {
-    const { isOutbound, counters, logger, to } = this.#options;
+    const { isOutbound, counters, logger, to, accepts } = this.#options;
+    if (!isOutbound && channel === CHANNELS.tunnel) return this.#handOver(payload);
     try {
       if (isOutbound && channel === CHANNELS.rejection) {
         const rejection = decodeRejection(payload);
@@ -180,14 +193,23 @@ export class Connection {
         this.#options.onRejected?.(rejection);
         return this.#destroy();
       }
-      if (channel !== CHANNELS.hello) return this.#abort('garbage', 'the first frame is not a hello');
+      if (!isOutbound) this.isRelayed = channel === CHANNELS.relayedHello;
+      if (channel !== CHANNELS.hello && (isOutbound || !this.isRelayed))
+        return this.#abort('garbage', 'the first frame is not a hello');
       const hello = decodeHello(payload);
       if (isOutbound) this.#checkHello(hello, null);
+      else if (accepts?.(hello.member, this.isRelayed) === false) this.#destroy();
       else this.#pendingHello = hello;
     } catch (error) {
       if (!(error instanceof Error && 'code' in error && error.code === 'MalformedBytes')) throw error;
       this.#abort('garbage', error.message);
     }
+  }
+
+  #handOver(tunnelRequest: Uint8Array): void {
+    clearTimeout(this.#handshakeTimer);
+    this.#isClosed = true;
+    if (this.#options.onTunnelRequest?.(tunnelRequest) !== true) this.#destroy();
   }
 
   #completeHandshake(greeting: Uint8Array | null): void {

@@ -39,6 +39,8 @@ export interface PeerTraffic {
   readonly peer: number;
   /** Whether both directions work, as far as this side knows. */
   readonly reachable: boolean;
+  /** The members through which frames travel to a reachable peer. Empty if they travel directly. */
+  readonly relays: readonly number[];
   readonly bytesSent: number;
   readonly bytesReceived: number;
   /** Frames dropped because the peer was disconnected or too slow. */

@@ -29,6 +29,11 @@ export class FailureDetector {
     this.#connection = connection;
   }
 
+  /** Postpones the timeout, without making a suspect peer look alive. */
+  postpone(): void {
+    this.#missedChecks = Math.min(this.#missedChecks, SUSPECT_AFTER_MISSES);
+  }
+
   /** Whether data from the peer has recently arrived on this connection. */
   isAlive(connection: Connection | null): boolean {
     return connection?.isOpen === true && connection === this.#connection && this.#missedChecks < SUSPECT_AFTER_MISSES;

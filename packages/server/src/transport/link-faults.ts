@@ -80,8 +80,8 @@ export interface LinkRule {
   /** Name of a member, or '*' for all peers. */
   readonly peer: string;
   readonly direction: 'in' | 'out' | 'both';
-  /** The mode `lie` makes the member send Byzantine messages to all peers, which only PBFT tolerates. */
-  readonly mode: 'block' | 'delay' | 'drop' | 'lie' | 'clear';
+  /** The mode `lie` makes the member send Byzantine messages to all peers, which only PBFT tolerates. The mode `break` cuts the direct connections in both directions, so that tunnels replace them. */
+  readonly mode: 'block' | 'break' | 'delay' | 'drop' | 'lie' | 'clear';
   readonly delayMs?: number;
   /** Fraction of messages to drop, from 0 to 1. */
   readonly dropRate?: number;

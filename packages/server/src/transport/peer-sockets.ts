@@ -9,14 +9,15 @@ import { createTlsServer } from './tls/server.ts';
 
 export interface PeerSockets {
   createServer(onConnection: (socket: Socket) => void): Server;
-  connect(address: Address): Socket;
+  /** `stream` is a tunnel to the address, to be used instead of a new TCP connection. */
+  connect(address: Address, stream?: Socket): Socket;
   /** Returns whether the peer's certificate is valid for this host. Always true without TLS. */
   isCertifiedFor(socket: Socket, host: string): boolean;
 }
 
 export const PLAIN_TCP: PeerSockets = {
   createServer,
-  connect: ({ host, port }) => connect({ host, port }),
+  connect: ({ host, port }, stream) => stream ?? connect({ host, port }),
   isCertifiedFor: () => true,
 };
 
@@ -31,12 +32,13 @@ export function tlsSockets(certificates: Certificates): PeerSockets {
   return {
     createServer: (onConnection) =>
       createTlsServer({ certificates, handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS }, onConnection),
-    connect: ({ host, port }) => {
+    connect: ({ host, port }, stream) => {
       const sniOption = isIP(host) === 0 ? { servername: host } : {};
       return connectTls({
         ...certificates.current(),
         ...certificates.ciphers,
         ...sniOption,
+        ...(stream === undefined ? {} : { socket: stream }),
         host,
         port,
         minVersion: 'TLSv1.2',

@@ -1,11 +1,13 @@
 import type { Socket } from 'node:net';
 import { assert, toFrameBuffers } from '@polder/core';
-import { type Connection, describeUnresponsivePeer } from './connection.ts';
+import { type Connection, type ConnectionOptions, describeUnresponsivePeer } from './connection.ts';
 import type { PeerTraffic, TransportCounters } from './counters.ts';
 import type { Hello } from './handshake.ts';
 import { FailureDetector, KEEP_ALIVE_FRAME, KEEP_ALIVE_INTERVAL_MS } from './keep-alive.ts';
 import { FaultyLink } from './link-faults.ts';
 import { RateLimitedLogger, type TransportLogger } from './logger.ts';
+import type { PeerSockets } from './peer-sockets.ts';
+import { Tunnel, type TunnelOptions } from './tunnels/tunnel.ts';
 
 const MIN_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 1_000;
@@ -31,9 +33,14 @@ export interface PeerOptions {
   readonly logger: TransportLogger;
   readonly random: () => number;
   readonly maxQueueBytes: number;
-  readonly connect: (address: Address) => Socket;
+  readonly connect: PeerSockets['connect'];
   /** Performs the handshake on a new outgoing connection. */
-  readonly handshake: (socket: Socket, handlers: ConnectionHandlers, logger: TransportLogger) => Connection;
+  readonly handshake: (
+    socket: Socket,
+    options: ConnectionHandlers & Pick<ConnectionOptions, 'logger' | 'isRelayed'>,
+  ) => Connection;
+  /** Null if tunnels are turned off. */
+  readonly tunnel: Omit<TunnelOptions, 'handshake'> | null;
   readonly onLinkChange: (isUp: boolean) => void;
   readonly keepAliveMs?: number;
 }
@@ -49,14 +56,19 @@ export class Peer {
    * disconnects.
    */
   isConfigured: boolean;
-  /** Connection on which this member receives. */
-  incomingConnection: Connection | null = null;
+  readonly tunnel: Tunnel | null;
+  /** When the route discovery last found the peer silent. */
+  foundSilentAtMs = -Infinity;
   /** Size of all received frames. */
   bytesReceived = 0;
   #bytesSent = 0;
   #sendFailures = 0;
   readonly #options: PeerOptions;
-  /** Connection on which this member sends. */
+  #incomingConnection: Connection | null = null;
+  /** When dialling began, or the latest bytes arrived on an earlier incoming connection. */
+  #heardBeforeMs = 0;
+  #isLinkBroken = false;
+  /** The direct connection, on which this member sends unless a tunnel is open. */
   #outgoingConnection: Connection | null = null;
   /**
    * The configured addresses. They are tried round-robin, together with the address that the peer announced. The
@@ -81,12 +93,71 @@ export class Peer {
     this.inboundLink = new FaultyLink(options.random);
     this.outboundLink = new FaultyLink(options.random);
     this.#rateLimitedLogger = new RateLimitedLogger(options.logger);
+    const { connect, handshake, onLinkChange } = options;
+    this.tunnel =
+      options.tunnel &&
+      new Tunnel(
+        {
+          ...options.tunnel,
+          handshake: (stream, handlers) => {
+            const socket = connect(this.#addresses[0] as Address, stream);
+            return handshake(socket, { ...handlers, logger: this.#rateLimitedLogger, isRelayed: true });
+          },
+        },
+        { onOpen: () => this.#onTunnelOpen(), onLost: () => onLinkChange(false) },
+      );
+  }
+
+  /** Connection on which this member receives. */
+  get incomingConnection(): Connection | null {
+    return this.#incomingConnection;
+  }
+
+  set incomingConnection(connection: Connection | null) {
+    this.#heardBeforeMs = this.lastHeardAtMs;
+    this.#incomingConnection = connection;
+  }
+
+  get lastHeardAtMs(): number {
+    return Math.max(this.#heardBeforeMs, this.#incomingConnection?.lastReadAtMs ?? 0);
+  }
+
+  /** Whether the peer was found silent, and has not been heard since. */
+  get isSilent(): boolean {
+    return this.foundSilentAtMs > this.lastHeardAtMs;
+  }
+
+  /** Whether direct connections work in both directions, as far as this side knows. */
+  get isNeighbour(): boolean {
+    const incoming = this.#incomingConnection;
+    return this.directAddress !== undefined && incoming?.isOpen === true && !incoming.isRelayed && !this.isSilent;
+  }
+
+  /** The address of the direct outgoing connection, if that is open. The handshake has verified who listens there. */
+  get directAddress(): Address | undefined {
+    return this.#outgoingConnection?.isOpen === true ? this.#dialledAddress : undefined;
+  }
+
+  /** Whether an injected fault prevents direct connections, as a broken cable would. */
+  get isLinkBroken(): boolean {
+    return this.#isLinkBroken;
+  }
+
+  set isLinkBroken(isBroken: boolean) {
+    this.#isLinkBroken = isBroken;
+    if (!isBroken) return;
+    this.#outgoingConnection?.close();
+    if (this.#incomingConnection?.isRelayed === false) this.#incomingConnection.close();
+  }
+
+  get #sendingConnection(): Connection | null {
+    return this.tunnel?.connection ?? this.#outgoingConnection;
   }
 
   /** Whether both directions work, as far as this side knows. */
   get reachable(): boolean {
     const isBlocked = this.inboundLink.fault.type === 'block' || this.outboundLink.fault.type === 'block';
-    return this.#outgoingConnection?.isOpen === true && this.incomingConnection?.isOpen === true && !isBlocked;
+    return this.#sendingConnection?.isOpen === true && this.incomingConnection?.isOpen === true && !isBlocked;
   }
 
   /** Whether a keep-alive or other data has recently arrived on the incoming connection. */
@@ -96,7 +167,8 @@ export class Peer {
 
   get traffic(): PeerTraffic {
     const { id: peer, reachable, bytesReceived } = this;
-    return { peer, reachable, bytesReceived, bytesSent: this.#bytesSent, sendFailures: this.#sendFailures };
+    const relays = (reachable && this.tunnel?.relays) || [];
+    return { peer, reachable, relays, bytesReceived, bytesSent: this.#bytesSent, sendFailures: this.#sendFailures };
   }
 
   /** The hosts from the configuration, without duplicates. */
@@ -130,6 +202,8 @@ export class Peer {
   startDialling(): void {
     if (this.#shouldStayConnected) return;
     this.#shouldStayConnected = true;
+    this.#heardBeforeMs = performance.now();
+    this.tunnel?.onKeepAliveDue();
     this.#keepAliveTimer = setInterval(
       () => this.#sendKeepAlive(),
       this.#options.keepAliveMs ?? KEEP_ALIVE_INTERVAL_MS,
@@ -146,11 +220,18 @@ export class Peer {
   reconnect(): void {
     this.incomingConnection?.close();
     this.#outgoingConnection?.close();
+    this.tunnel?.connection?.close();
+  }
+
+  writeKeepAlive(frame = KEEP_ALIVE_FRAME): void {
+    const connection = this.#sendingConnection;
+    // Route requests must not pile up behind a peer that reads nothing.
+    if (connection?.isOpen === true && connection.queuedBytes <= this.#options.maxQueueBytes) connection.write(frame);
   }
 
   transmit(frame: Uint8Array, channel: number): void {
     const { counters, maxQueueBytes } = this.#options;
-    const connection = this.#outgoingConnection;
+    const connection = this.#sendingConnection;
     if (connection === null || !connection.isOpen) {
       counters.droppedDisconnected++;
       this.#sendFailures++;
@@ -172,7 +253,7 @@ export class Peer {
 
   /** Sends the queued frames immediately, instead of at the end of the tick. */
   flush(): void {
-    this.#outgoingConnection?.flush();
+    this.#sendingConnection?.flush();
   }
 
   /** Stops connecting. Frames that were already written are still sent. */
@@ -182,15 +263,26 @@ export class Peer {
     if (this.#keepAliveTimer !== null) clearInterval(this.#keepAliveTimer);
     if (this.#outgoingConnection?.isOpen === true) this.#outgoingConnection.flushAndClose();
     else this.#outgoingConnection?.close();
+    this.tunnel?.close();
     this.inboundLink.close();
     this.outboundLink.close();
   }
 
   #sendKeepAlive(): void {
-    if (this.#outgoingConnection?.isOpen === true) this.#outgoingConnection.write(KEEP_ALIVE_FRAME);
+    this.tunnel?.onKeepAliveDue();
+    this.writeKeepAlive();
     if (!this.#failureDetector.checkForTimeout(this.incomingConnection)) return;
     this.#rateLimitedLogger.warn({ peer: this.id }, `peer connection cut: ${describeUnresponsivePeer(this.id)}`);
     this.reconnect();
+  }
+
+  #onTunnelOpen(): void {
+    // The peer has just dropped the direct connection, but a broken link cannot say so.
+    if (this.#outgoingConnection?.isOpen === true) this.#outgoingConnection.close();
+    // The peer's own tunnel is about to arrive, so its dead connection must not take this one down.
+    this.#failureDetector.postpone();
+    this.writeKeepAlive();
+    this.#options.onLinkChange(true);
   }
 
   #dial(): void {
@@ -198,6 +290,10 @@ export class Peer {
     this.#retryTimer = null;
     if (!this.#shouldStayConnected) return;
     assert(this.#outgoingConnection === null, 'one outgoing connection per peer');
+    if (this.#isLinkBroken || this.tunnel?.holdsDirectDial === true) {
+      this.#retryTimer = setTimeout(() => this.#dial(), MAX_BACKOFF_MS);
+      return;
+    }
     const address = this.#nextAddress();
     if (address === undefined) return;
     this.#dialledAddress = address;
@@ -207,15 +303,16 @@ export class Peer {
       this.#rateLimitedLogger.clear();
       counters.connectionsMade++;
       logger.info({ peer: id }, 'peer connected');
+      this.tunnel?.onDirectConnection();
       // The first keep-alive arms the peer's failure detector, so that the peer notices even an immediate network
       // failure.
-      this.#outgoingConnection?.write(KEEP_ALIVE_FRAME);
+      this.writeKeepAlive();
       onLinkChange(true);
     };
     const handlers = { onOpen, onClose: (wasOpen: boolean) => this.#onClosed(wasOpen) };
     const socket = connect(address);
     this.#lastDialAtMs = performance.now();
-    this.#outgoingConnection = handshake(socket, handlers, this.#rateLimitedLogger);
+    this.#outgoingConnection = handshake(socket, { ...handlers, logger: this.#rateLimitedLogger });
     // Start the timeout after the DNS lookup, which may be slow.
     socket.once('connectionAttempt', () => {
       const timer = setTimeout(() => {
@@ -238,7 +335,7 @@ export class Peer {
     if (wasOpen) {
       counters.connectionsLost++;
       logger.info({ peer: id }, 'peer connection lost');
-      onLinkChange(false);
+      if (this.#sendingConnection === null) onLinkChange(false);
     } else counters.connectionsFailed++;
     if (!this.#shouldStayConnected) return;
     const backoffCapMs = Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** Math.min(this.#consecutiveFailures, 10));

@@ -32,6 +32,7 @@ function parseRule(value: unknown, position: number, peers: readonly string[]): 
   }
   switch (mode) {
     case 'block':
+    case 'break':
     case 'clear':
       return { peer, direction, mode };
     case 'delay':
@@ -50,6 +51,6 @@ function parseRule(value: unknown, position: number, peers: readonly string[]): 
       return { peer, direction, mode, lie: fault };
     }
     default:
-      return reject('mode must be block, delay, drop, lie or clear');
+      return reject('mode must be block, break, delay, drop, lie or clear');
   }
 }

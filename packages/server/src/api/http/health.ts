@@ -218,6 +218,7 @@ export function buildStatus({ store, faults, registers }: HealthContext): Record
     isDiskStalled: status.isDiskStalled,
     isRepairing: status.isRepairing,
     peersReachable: status.peersReachable,
+    peersRelayed: status.peersRelayed,
     faults: faults?.list() ?? [],
     registersFailure: registers?.failure() ?? null,
     whyWaiting: status.whyWaiting,

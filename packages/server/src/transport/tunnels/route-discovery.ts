@@ -1,0 +1,110 @@
+/** Notices silent peers, and floods the requests by which they find a route to this member (README.md, step 1). */
+import type { Peer } from '../peer.ts';
+import { decodeRouteRequest, encodeRouteRequest, MAX_RELAYS, type RouteRequest } from './wire.ts';
+
+/** A keep-alive may be half a period late. */
+const SILENT_AFTER_PERIODS = 1.5;
+const REPEAT_PERIODS = 0.5;
+const MAX_REMEMBERED_REQUESTS = 256;
+
+export interface RouteDiscoveryOptions {
+  readonly member: number;
+  readonly periodMs: number;
+  readonly getConfiguredPeers: () => readonly Peer[];
+  readonly random: () => number;
+}
+
+export class RouteDiscovery {
+  readonly #options: RouteDiscoveryOptions;
+  /** The ids of the requests that were forwarded, oldest first. */
+  readonly #forwardedIds = new Set<number>();
+  #timer: NodeJS.Timeout | undefined;
+  #isRunning = false;
+
+  constructor(options: RouteDiscoveryOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#isRunning = true;
+    this.reschedule();
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+    clearTimeout(this.#timer);
+  }
+
+  /**
+   * Sets the timer to when the next peer would be silent, or its request due again. Keep-alives postpone it, so it never
+   * fires in a healthy cluster.
+   */
+  reschedule(): void {
+    clearTimeout(this.#timer);
+    if (!this.#isRunning) return;
+    const { periodMs, getConfiguredPeers } = this.#options;
+    const dueTimes = getConfiguredPeers().map((peer) =>
+      peer.isSilent ? peer.foundSilentAtMs + REPEAT_PERIODS * periodMs : this.#silentAtMs(peer),
+    );
+    if (dueTimes.length === 0) return;
+    const delayMs = Math.max(0, Math.min(...dueTimes) - performance.now());
+    this.#timer = setTimeout(() => this.#onTimer(), Math.ceil(delayMs) + 1);
+  }
+
+  onKeepAlive(sender: Peer, payload: Uint8Array): void {
+    if (payload.length === 0) this.reschedule();
+    else this.#onRequest(sender, payload);
+  }
+
+  #onRequest(sender: Peer, payload: Uint8Array): void {
+    const { member, getConfiguredPeers } = this.#options;
+    const request = decodeRouteRequest(payload);
+    if (request === null || !sender.isConfigured || request.path.at(-1) !== sender.id) return;
+    const { id, silentPeers, path } = request;
+    if (path.includes(member)) return;
+    const origin = getConfiguredPeers().find((peer) => peer.id === path[0]);
+    if (origin === undefined) return;
+    // Every copy offers a route of its own.
+    if (silentPeers.includes(member)) origin.tunnel?.onRouteRequest(id, path.slice(1).reverse());
+    if (!sender.isNeighbour || path.length > MAX_RELAYS || !this.#remember(id)) return;
+    this.#send({ ...request, path: [...path, member] }, (peer) => peer.isNeighbour && !path.includes(peer.id));
+  }
+
+  #silentAtMs(peer: Peer): number {
+    return peer.lastHeardAtMs + SILENT_AFTER_PERIODS * this.#options.periodMs;
+  }
+
+  /** After a pause of this process, timers run before its sockets are read. An immediate runs after that (T1). */
+  #onTimer(): void {
+    const firedAtMs = performance.now();
+    setImmediate(() => {
+      if (!this.#isRunning) return;
+      const { member, getConfiguredPeers, random } = this.#options;
+      const silentPeers = getConfiguredPeers().filter((peer) => this.#silentAtMs(peer) <= firedAtMs);
+      for (const peer of silentPeers) peer.foundSilentAtMs = firedAtMs;
+      this.reschedule();
+      if (silentPeers.length === 0) return;
+      const request = {
+        id: Math.floor(random() * 2 ** 32),
+        silentPeers: silentPeers.map(({ id }) => id),
+        path: [member],
+      };
+      // A silent peer may still hear this member, and then learns that its own tunnel is dead.
+      this.#send(request, (peer) => peer.isNeighbour || peer.isSilent);
+    });
+  }
+
+  #send(request: RouteRequest, isRecipient: (peer: Peer) => boolean): void {
+    const frame = encodeRouteRequest(request);
+    for (const peer of this.#options.getConfiguredPeers()) if (isRecipient(peer)) peer.writeKeepAlive(frame);
+  }
+
+  /** Returns false if the id is already known. */
+  #remember(id: number): boolean {
+    if (this.#forwardedIds.has(id)) return false;
+    this.#forwardedIds.add(id);
+    const [oldest = id] = this.#forwardedIds;
+    if (this.#forwardedIds.size > MAX_REMEMBERED_REQUESTS) this.#forwardedIds.delete(oldest);
+    return true;
+  }
+}

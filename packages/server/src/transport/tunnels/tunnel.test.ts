@@ -1,0 +1,72 @@
+import { EventEmitter } from 'node:events';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { Tunnel } from './tunnel.ts';
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+/** Every route works, except those through `badRelays`. */
+function setUp(badRelays: number[] = []) {
+  const attempts: string[] = [];
+  const openStream = (relays, onReady) => {
+    const stream = Object.assign(new EventEmitter(), { destroy: () => stream.emit('close') });
+    attempts.push(relays.join());
+    setTimeout(() => (badRelays.includes(relays[0]) ? stream.destroy() : onReady(stream)));
+    return stream;
+  };
+  const handshake = (_, { onOpen }) => (setTimeout(onOpen), { flush() {}, close() {} });
+  const tunnel = new Tunnel(
+    { periodMs: 1_000, openStream, handshake, onRouteChange() {} },
+    { onOpen() {}, onLost() {} },
+  );
+  const keepAlive = setInterval(() => tunnel.onKeepAliveDue(), 1_000);
+  vi.advanceTimersByTime(2_000);
+  let requestId = 0;
+  /** Delivers the copies of one route request. */
+  const request = (...routes: number[][]) => {
+    requestId++;
+    for (const relays of routes) tunnel.onRouteRequest(requestId, relays);
+    vi.advanceTimersByTime(500);
+  };
+  return { tunnel, attempts, request, keepAlive };
+}
+
+test('a failed route is skipped, until a request offers no other', () => {
+  const { tunnel, attempts, request } = setUp([3, 4]);
+  for (let count = 0; count < 4; count++) request([3], [4]);
+  expect(attempts).toEqual(['3', '4', '3']);
+  request([3], [5]);
+  expect(tunnel.relays).toEqual([5]);
+});
+
+test('a member that has missed its own keep-alives ignores requests for a moment (T1)', () => {
+  const { tunnel, attempts, request, keepAlive } = setUp();
+  clearInterval(keepAlive);
+  vi.advanceTimersByTime(2_000);
+  request([3]);
+  tunnel.onKeepAliveDue();
+  request([3]);
+  expect(attempts).toEqual([]);
+  request([3]);
+  expect(attempts).toEqual(['3']);
+});
+
+test('a link that keeps relapsing is tried less and less often, unless its tunnel fails', () => {
+  const { tunnel, request } = setUp();
+  const measureHoldSeconds = () => {
+    request([3]);
+    let seconds = 0;
+    for (; tunnel.holdsDirectDial; seconds++) vi.advanceTimersByTime(1_000);
+    tunnel.onDirectConnection();
+    vi.advanceTimersByTime(1_500);
+    return seconds;
+  };
+  expect(Array.from({ length: 8 }, measureHoldSeconds)).toEqual([0, 2, 4, 8, 16, 32, 64, 64]);
+  request([3]);
+  vi.advanceTimersByTime(1_500);
+  request([]);
+  expect(tunnel.holdsDirectDial).toBe(false);
+  tunnel.onDirectConnection();
+  vi.advanceTimersByTime(10_000);
+  expect(measureHoldSeconds()).toBe(0);
+});
