@@ -70,7 +70,7 @@ export const CLUSTER_COMMAND_GROUPS: readonly CommandGroup[] = [
   },
   {
     heading: FAULT_INJECTION_HEADING,
-    commands: ['fail', 'recover', 'pause', 'resume', 'partition', 'heal', 'slow', 'lossy', 'corrupt'],
+    commands: ['fail', 'recover', 'pause', 'resume', 'partition', 'break', 'heal', 'slow', 'lossy', 'corrupt'],
     load: async () => (await import('./cluster/program.ts')).addFaults,
   },
 ];

@@ -180,6 +180,16 @@ describe('a cluster of processes', () => {
     await expect.poll(memberStates).toEqual(['m1 ready', 'm2 ready', 'm3 ready']);
   });
 
+  it('relays a link that "break" has broken, and shows it in the status until "heal"', async () => {
+    await polder('break', 'm1', 'm2');
+    await expect.poll(() => polder('status')).toContain('the link from m1 to m2 is broken: relayed through m3');
+    for (const member of ['m1', 'm2'])
+      await expect.poll(() => polder('write', 'relayed', '1', '--level', 'strong', '--member', member)).toBeDefined();
+    await polder('heal');
+    await expect.poll(() => polder('status')).not.toContain('is broken');
+    expect(await runAndCaptureExit('break', 'm1', 'm1')).toMatchObject({ code: 2 });
+  });
+
   it('writes consistent event logs despite killed members and cut links', async () => {
     const [trace] = JSON.parse(await polder('trace', 'summary', join(directory, 'events'), '--json')) as [
       { valid: boolean; processes: { process: string }[]; messages: number },

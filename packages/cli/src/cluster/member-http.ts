@@ -23,6 +23,8 @@ export interface MemberStatus {
   readonly keys: number;
   readonly revision: number;
   readonly peersReachable: readonly string[];
+  /** The peers that are reached through other members. Older releases omit this field. */
+  readonly peersRelayed?: readonly RelayedPeer[];
   readonly faults: readonly unknown[];
   readonly pid: number;
   /** Why the member rejects writes, or null if it accepts them. Older releases omit this field. */
@@ -52,6 +54,11 @@ export interface MemberStatus {
   };
 }
 
+export interface RelayedPeer {
+  readonly name: string;
+  readonly relays: readonly string[];
+}
+
 export interface ConfiguredMember {
   readonly id: number;
   readonly name: string;
@@ -67,7 +74,7 @@ export interface ConfiguredMember {
 export interface LinkFault {
   readonly peer: string;
   readonly direction: 'in' | 'out' | 'both';
-  readonly mode: 'block' | 'delay' | 'drop' | 'lie' | 'clear';
+  readonly mode: 'block' | 'break' | 'delay' | 'drop' | 'lie' | 'clear';
   readonly delayMs?: number;
   readonly dropRate?: number;
   readonly lie?: ByzantineFault;

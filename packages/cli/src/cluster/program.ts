@@ -2,9 +2,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { BYZANTINE_FAULTS, type ByzantineFault } from '@polder/core';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { applyPlan, heal, type LinkPlan, parseGroup, planPartition } from '../commands/links.ts';
+import { applyPlan, heal, type LinkPlan, parseGroup, planBrokenLink, planPartition } from '../commands/links.ts';
 import { collectStatus, explainMissingLeader, formatStatusJson, formatStatusTable } from '../commands/status.ts';
-import { CommandError, ExitCode } from '../exit-code.ts';
+import { CommandError, ExitCode, usageError } from '../exit-code.ts';
 import { integerParser } from '../integer-flag.ts';
 import { polderCommand } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
@@ -114,8 +114,18 @@ function addPartitions(program: Command, terminal: Terminal): void {
         `Blocked the network between ${[firstGroup, ...otherGroups].join(' | ')}. To undo: ${polderCommand()} heal`,
       );
     });
+  clusterCommand(program, 'break <member> <peer>')
+    .description('break the link between two members, so that others must relay their messages')
+    .action(async (member: string, peer: string, options: ClusterFlags) => {
+      const cluster = await withMemberNames(locateCluster(options));
+      const names = cluster.members.map(({ name }) => name);
+      const [first = '', second = '', ...others] = parseGroup(cluster.toNames(`${member},${peer}`), names);
+      if (others.length > 0) throw usageError('A link has two ends. Name two members, such as: polder break m1 m2');
+      await applyPlan(cluster, planBrokenLink(first, second));
+      terminal.progress(`Broke the link between ${first} and ${second}. To undo: ${polderCommand()} heal`);
+    });
   clusterCommand(program, 'heal')
-    .description('end all network faults: partition, slow and lossy')
+    .description('end all network faults: partition, break, slow and lossy')
     .action(async (options: ClusterFlags) => {
       terminal.progress(`Healed the links of ${(await heal(locateCluster(options))).join(', ')}.`);
     });

@@ -41,6 +41,15 @@ export function planPartition(groups: readonly (readonly string[])[], oneWay: bo
   return plan;
 }
 
+/** Breaks the direct link between two members, at both ends. Unlike a partition, it leaves them their tunnels. */
+export function planBrokenLink(first: string, second: string): LinkPlan {
+  const breakTo = (peer: string): LinkFault[] => [{ peer, direction: 'both', mode: 'break' }];
+  return new Map([
+    [first, breakTo(second)],
+    [second, breakTo(first)],
+  ]);
+}
+
 export async function applyPlan(cluster: LocatedCluster, plan: LinkPlan): Promise<void> {
   const affectedMembers = cluster.members.filter((member) => plan.has(member.name));
   // Checks reachability first, because a member that is down would leave the plan half applied.

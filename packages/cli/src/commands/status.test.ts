@@ -56,6 +56,7 @@ test('status --json has exactly the documented fields, even for stopped members'
         lastIndex: 13,
         keys: 4,
         peersReachable: ['m2', 'm3', 'm4'],
+        peersRelayed: [],
         clientUrl: 'http://127.0.0.1:2001',
         pid: 100,
         whyNoSpace: null,
@@ -76,6 +77,7 @@ test('status --json has exactly the documented fields, even for stopped members'
         lastIndex: null,
         keys: null,
         peersReachable: [],
+        peersRelayed: [],
         clientUrl: 'http://127.0.0.1:2002',
         pid: null,
         whyNoSpace: null,
@@ -168,4 +170,13 @@ test('the table says what a member waits for', () => {
 test('names the cause of failed registers below the table', () => {
   const row = toStatusRow(memberEntry('m1', 100), { ...leader, registersFailure: 'EIO' }, voters(5));
   expect(formatStatusTable([row])).toContain('the registers of m1 have failed: EIO');
+});
+
+test('a link that a tunnel masks is listed below the table, and in the JSON', () => {
+  const peersRelayed = [{ name: 'm2', relays: ['m3', 'm4'] }];
+  const row = toStatusRow(memberEntry('m1', 100), { ...leader, peersRelayed }, voters(5));
+  expect(formatStatusTable([row]).split('\n').at(-1)).toBe(
+    'the link from m1 to m2 is broken: relayed through m3 and m4',
+  );
+  expect(JSON.parse(formatStatusJson([row])).members).toMatchObject([{ state: 'healthy', peersRelayed }]);
 });

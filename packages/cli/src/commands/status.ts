@@ -1,5 +1,5 @@
 import type { LocatedCluster } from '../cluster/locate.ts';
-import { fetchStatus, isMember, type MemberStatus } from '../cluster/member-http.ts';
+import { fetchStatus, isMember, type MemberStatus, type RelayedPeer } from '../cluster/member-http.ts';
 import { formatTable } from '../terminal.ts';
 import { escapeSingleLine } from '../visible-text.ts';
 
@@ -23,6 +23,7 @@ export interface StatusRow {
   readonly lastIndex: number | null;
   readonly keys: number | null;
   readonly peersReachable: readonly string[];
+  readonly peersRelayed: readonly RelayedPeer[];
   readonly clientUrl: string;
   readonly pid: number | null;
   /** Details of the member's out-of-space condition. Null if it has space or is unreachable. */
@@ -68,6 +69,7 @@ export function toStatusRow(
       state: 'failed',
       ...unknownFields,
       peersReachable: [],
+      peersRelayed: [],
       clientUrl: member.url,
       pid: member.pid,
       whyNoSpace: null,
@@ -92,6 +94,7 @@ export function toStatusRow(
     lastIndex: status.lastIndex,
     keys: status.keys,
     peersReachable: status.peersReachable,
+    peersRelayed: status.peersRelayed ?? [],
     clientUrl: member.url,
     pid: status.pid,
     whyNoSpace: status.whyNoSpace ?? null,
@@ -145,7 +148,12 @@ export function formatStatusTable(rows: readonly StatusRow[]): string {
     ...(whyCorrupt === null ? [] : [`${name} has the alarm CORRUPT: ${whyCorrupt}`]),
     ...(whyNoSpace === null ? [] : [`${name} rejects writes: ${whyNoSpace}`]),
   ]);
-  return [table, ...alarms.map((line) => escapeSingleLine(line))].join('\n');
+  const brokenLinks = rows.flatMap(({ name, peersRelayed }) =>
+    peersRelayed.map(
+      (peer) => `the link from ${name} to ${peer.name} is broken: relayed through ${peer.relays.join(' and ')}`,
+    ),
+  );
+  return [table, ...[...alarms, ...brokenLinks].map((line) => escapeSingleLine(line))].join('\n');
 }
 
 /** Returns the state to show in the table. The names in the JSON are a public API and must not change. */

@@ -130,6 +130,17 @@ const MEMBER_SETTINGS = {
       meaning: 'Election and request timeouts',
     },
   },
+  tunnels: {
+    flag: '--tunnels <boolean>',
+    help: 'reach a peer through other members while its link is broken, and relay for them',
+    memberDefault: 'true',
+    type: BOOLEAN,
+    manual: {
+      sameOnAllMembers: 'recommended',
+      meaning:
+        'Reach a peer [through other members](../concepts/failures.md#partial-partitions) while its link is broken, and relay for them',
+    },
+  },
   leaseReads: {
     type: BOOLEAN,
     default: false,

@@ -19,6 +19,8 @@ import {
 import { checkHistory, hasEnoughSuccesses } from '../chaos/verdict.ts';
 import { clientUrl } from '../cluster/cluster-file.ts';
 import { formatStartCommand, type LocalCluster } from '../cluster/local-cluster.ts';
+import { fetchStatus } from '../cluster/member-http.ts';
+import { planBrokenLink } from '../commands/links.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand, shellQuote } from '../shell-command.ts';
 import { formatMs, type Terminal } from '../terminal.ts';
@@ -102,6 +104,7 @@ export class Tour {
       getFaults: () => [{ type: 'restart', member: this.#victim.id }],
       verify: () => this.#cluster.waitForLeader().then(() => `${this.#victim.name} is back as a follower`),
     },
+    { description: 'break the link between the leader and one follower', verify: () => this.#expectBrokenLinkMasked() },
     {
       description: 'cut off a minority that holds the leader',
       getFaults: () => this.#isolateLeader(),
@@ -193,6 +196,24 @@ export class Tour {
       this.#cluster.members.filter((each) => each !== this.#victim),
     );
     return `${this.#victim.name} is dead; ${memberName} acknowledged the next write after ${formatElapsed(killedAtMs)}`;
+  }
+
+  async #expectBrokenLinkMasked(): Promise<string> {
+    const { leader } = await this.#cluster.waitForLeader();
+    const follower = this.#cluster.members.find((member) => member !== leader) as ClusterMember;
+    const plan = planBrokenLink(leader.name, follower.name);
+    const findRelays = async () =>
+      (await fetchStatus(follower.url))?.peersRelayed?.find(({ name }) => name === leader.name)?.relays ?? false;
+    try {
+      await Promise.all([leader, follower].map((member) => member.setLinks(plan.get(member.name) ?? [])));
+      const brokenAtMs = performance.now();
+      await this.#clients.writeUntilAcknowledged([follower]);
+      const outageDuration = formatElapsed(brokenAtMs);
+      const relays = await expectEventually(findRelays, () => `${follower.name} has no tunnel to ${leader.name}`);
+      return `${follower.name} reaches ${leader.name} through ${relays.join(' and ')}, and acknowledged a write after ${outageDuration}`;
+    } finally {
+      await Promise.all([leader, follower].map((member) => member.setLinks([])));
+    }
   }
 
   async #isolateLeader(): Promise<ClusterFault[]> {
