@@ -37,7 +37,7 @@ export interface PeerOptions {
   /** Performs the handshake on a new outgoing connection. */
   readonly handshake: (
     socket: Socket,
-    options: ConnectionHandlers & Pick<ConnectionOptions, 'logger' | 'isRelayed'>,
+    options: ConnectionHandlers & Pick<ConnectionOptions, 'logger' | 'isRelayed' | 'onRejected'>,
   ) => Connection;
   /** Null if tunnels are turned off. */
   readonly tunnel: Omit<TunnelOptions, 'handshake'> | null;
@@ -104,7 +104,11 @@ export class Peer {
             return handshake(socket, { ...handlers, logger: this.#rateLimitedLogger, isRelayed: true });
           },
         },
-        { onOpen: () => this.#onTunnelOpen(), onLost: () => onLinkChange(false) },
+        {
+          onOpen: () => this.#onTunnelOpen(),
+          onLost: () => onLinkChange(false),
+          redial: (staleAfterMs, isOpenSuspect) => this.#redial(staleAfterMs, isOpenSuspect),
+        },
       );
   }
 
@@ -276,6 +280,17 @@ export class Peer {
     this.reconnect();
   }
 
+  #redial(staleAfterMs: number, isOpenSuspect: boolean): boolean {
+    const connection = this.#outgoingConnection;
+    const isStale =
+      connection?.isOpen === true ? isOpenSuspect : performance.now() - this.#lastDialAtMs >= staleAfterMs;
+    if (!isStale || this.#isLinkBroken) return false;
+    this.#consecutiveFailures = 0;
+    if (connection === null) this.#dial();
+    else connection.close();
+    return true;
+  }
+
   #onTunnelOpen(): void {
     // The peer has just dropped the direct connection, but a broken link cannot say so.
     if (this.#outgoingConnection?.isOpen === true) this.#outgoingConnection.close();
@@ -309,7 +324,11 @@ export class Peer {
       this.writeKeepAlive();
       onLinkChange(true);
     };
-    const handlers = { onOpen, onClose: (wasOpen: boolean) => this.#onClosed(wasOpen) };
+    const handlers = {
+      onOpen,
+      onRejected: () => this.tunnel?.onDirectRejection(),
+      onClose: (wasOpen: boolean) => this.#onClosed(wasOpen),
+    };
     const socket = connect(address);
     this.#lastDialAtMs = performance.now();
     this.#outgoingConnection = handshake(socket, { ...handlers, logger: this.#rateLimitedLogger });

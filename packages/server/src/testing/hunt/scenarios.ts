@@ -22,6 +22,7 @@ import {
 } from '@polder/testing';
 import { HOSTS, SERVICE_COUNT } from './hosts.ts';
 import { beginIncident, strikeSnapshot } from './incidents.ts';
+import { beginPattern, beginRandomCuts, LINKED_MEMBERS, LinkOracle, SWEEP } from './link-oracle.ts';
 import { Oracle } from './oracle.ts';
 import { ProgressOracle } from './progress-oracle.ts';
 import { RECIPES, StoreOracle } from './store-oracle.ts';
@@ -189,6 +190,8 @@ export const divergedMember = createDivergedMember();
 
 // ── progress while a condition lasts ────────────────────────────────────────────────────────────────────────────────
 
+/** Each round of random faults may heal links and resume processes, so a lasting fault needs a run without any. */
+const WITHOUT_ROUNDS = { timeScaleUs: seconds(3_600) };
 const CONDITION_US = seconds(120);
 const recipeServices = await program(locate('recipes-program.ts'), {
   members: SERVICE_COUNT,
@@ -199,8 +202,51 @@ const recipeServices = await program(locate('recipes-program.ts'), {
 export const lastingConditions = withOracle(
   recipeServices,
   (simulation) => new ProgressOracle(simulation, { faultPhaseUs: CONDITION_US }),
-  { name: 'lasting-conditions', faultPhaseUs: CONDITION_US },
+  { name: 'lasting-conditions', faultPhaseUs: CONDITION_US, ...WITHOUT_ROUNDS },
 );
+
+// ── broken links ────────────────────────────────────────────────────────────────────────────────────────────────────
+
+const linkedMembers = await program(locate('link-program.ts'), {
+  members: LINKED_MEMBERS.length,
+  operation: callService,
+});
+
+/** `plan` returns the members' options and the function that begins the faults of a seed. */
+function linkScenario(name, faultPhaseUs, plan, options = {}) {
+  const create = (simulation) => new LinkOracle(simulation, { faultPhaseUs, ...plan(simulation.seed) });
+  return withOracle(linkedMembers, create, { name, faultPhaseUs, ...WITHOUT_ROUNDS, ...options });
+}
+
+export function createLinkSweep(options = {}) {
+  return linkScenario('link-sweep', seconds(9), (seed) => {
+    const { consensus, ...pattern } = SWEEP[(seed - 1) % SWEEP.length];
+    return { config: { consensus, ...options }, begin: (created) => beginPattern(created, pattern) };
+  }).eventually('the pattern was judged', { withinUs: seconds(1), holds: () => findOracle().isJudged });
+}
+
+const drawProtocol = (seed) => ({ consensus: seed % 3 === 0 ? 'paxos' : 'raft', leaseReads: seed % 4 === 0 });
+
+function chooseLinkOperation({ draw, fresh }) {
+  const key = ['k0', 's0'][draw(2)];
+  return draw(2) === 0 ? { f: 'read', key, value: null } : { f: 'write', key, value: fresh() };
+}
+
+export const linkSweep = createLinkSweep();
+export const brokenLinks = linkScenario(
+  'broken-links',
+  seconds(45),
+  (seed) => ({ config: drawProtocol(seed), begin: beginRandomCuts }),
+  { clients: 4, thinkUs: seconds(0.8) },
+)
+  .workload(directWorkload('broken-links', 'cas-register', chooseLinkOperation))
+  .check(linearizable());
+export const soundLinks = linkScenario(
+  'sound-links',
+  seconds(30),
+  (seed) => ({ config: drawProtocol(seed), begin: () => true }),
+  { timeScaleUs: seconds(2) },
+).faults(swarm(pause(), freeze(), crash(), blackout(), disk.stall()));
 
 // ── embedded state machines ─────────────────────────────────────────────────────────────────────────────────────────
 

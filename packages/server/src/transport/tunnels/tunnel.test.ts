@@ -17,7 +17,7 @@ function setUp(badRelays: number[] = []) {
   const handshake = (_, { onOpen }) => (setTimeout(onOpen), { flush() {}, close() {} });
   const tunnel = new Tunnel(
     { periodMs: 1_000, openStream, handshake, onRouteChange() {} },
-    { onOpen() {}, onLost() {} },
+    { onOpen() {}, onLost() {}, redial: () => false },
   );
   const keepAlive = setInterval(() => tunnel.onKeepAliveDue(), 1_000);
   vi.advanceTimersByTime(2_000);

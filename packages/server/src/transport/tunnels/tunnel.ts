@@ -4,7 +4,9 @@ import type { Connection } from '../connection.ts';
 import type { ConnectionHandlers } from '../peer.ts';
 
 /** Route requests may have been sent before a new connection, or this member's late keep-alive, has arrived. */
-const QUIET_PERIODS = 0.5;
+const QUIET_PERIODS = 0.4;
+/** Keep-alives and dial attempts are at most one period apart, plus this process's delays. */
+const OVERDUE_PERIODS = 1.25;
 /** An attempt gets a period for each relay, and one more for each failure before it, up to this many. */
 const MAX_EXTRA_PERIODS = 4;
 /** A direct connection that breaks again within this time has relapsed. */
@@ -21,15 +23,20 @@ export interface TunnelOptions {
   readonly onRouteChange: (relays: readonly number[] | null) => void;
 }
 
-/** What the tunnel tells its peer. */
-export interface TunnelEvents {
+/** What the tunnel needs from the `Peer` that owns it. */
+export interface TunnelOwner {
   readonly onOpen: () => void;
   readonly onLost: () => void;
+  /**
+   * Replaces a direct connection that may date from before the peer's restart: a dial older than `staleAfterMs`, or an
+   * open connection if `isOpenSuspect`. Returns whether there was one.
+   */
+  readonly redial: (staleAfterMs: number, isOpenSuspect: boolean) => boolean;
 }
 
 export class Tunnel {
   readonly #options: TunnelOptions;
-  readonly #events: TunnelEvents;
+  readonly #owner: TunnelOwner;
   #current: { readonly relays: readonly number[]; readonly connection: Connection } | null = null;
   /** The stream of the attempt in progress. */
   #attempt: Socket | null = null;
@@ -41,13 +48,14 @@ export class Tunnel {
   #reportedRoute: string | null = null;
   #keepAliveAtMs = -Infinity;
   #quietUntilMs = -Infinity;
+  #redialledAtMs = -Infinity;
   #linkBackAtMs = -Infinity;
   #holdPeriods = 0;
   #holdUntilMs = -Infinity;
 
-  constructor(options: TunnelOptions, events: TunnelEvents) {
+  constructor(options: TunnelOptions, owner: TunnelOwner) {
     this.#options = options;
-    this.#events = events;
+    this.#owner = owner;
   }
 
   get connection(): Connection | null {
@@ -74,10 +82,15 @@ export class Tunnel {
     // The peer's silence is this member's own fault if its keep-alives were late (T1).
     if (this.#isKeepAliveLate() || performance.now() < this.#quietUntilMs) return;
     this.#holdUntilMs = -Infinity;
-    if (relays.length === 0 || this.#attempt !== null) return;
+    if (this.#redialFirst(relays.length === 0) || relays.length === 0 || this.#attempt !== null) return;
     if (this.#skippedRequestId !== null && this.#skippedRequestId !== requestId) this.#failedRoutes.clear();
     this.#skippedRequestId = this.#failedRoutes.has(relays.join()) ? requestId : null;
     if (this.#skippedRequestId === null) this.#dial(relays);
+  }
+
+  /** A rejection proves that the link works, at least until the next attempt is due (T1). */
+  onDirectRejection(): void {
+    this.#beQuiet(OVERDUE_PERIODS);
   }
 
   onDirectConnection(): void {
@@ -98,12 +111,26 @@ export class Tunnel {
     this.#current = null;
   }
 
-  #isKeepAliveLate(): boolean {
-    return performance.now() - this.#keepAliveAtMs > (1 + QUIET_PERIODS / 2) * this.#options.periodMs;
+  /**
+   * A peer that lost its power has left connections that TCP will not end for seconds, so a new direct one gets a head
+   * start (T1). Only the peer's own word, which no other member can forge, closes an open connection (T2).
+   */
+  #redialFirst(isFromPeer: boolean): boolean {
+    const nowMs = performance.now();
+    const { periodMs } = this.#options;
+    if (this.#reportedRoute !== null || nowMs - this.#redialledAtMs < RELAPSE_PERIODS * periodMs) return false;
+    if (!this.#owner.redial(QUIET_PERIODS * periodMs, isFromPeer)) return false;
+    this.#redialledAtMs = nowMs;
+    this.#beQuiet();
+    return true;
   }
 
-  #beQuiet(): void {
-    this.#quietUntilMs = performance.now() + QUIET_PERIODS * this.#options.periodMs;
+  #isKeepAliveLate(): boolean {
+    return performance.now() - this.#keepAliveAtMs > OVERDUE_PERIODS * this.#options.periodMs;
+  }
+
+  #beQuiet(periods = QUIET_PERIODS): void {
+    this.#quietUntilMs = performance.now() + periods * this.#options.periodMs;
   }
 
   #onConnected(): void {
@@ -125,7 +152,7 @@ export class Tunnel {
           readyStream.destroy();
           if (this.connection !== connection) return;
           this.#current = null;
-          this.#events.onLost();
+          this.#owner.onLost();
         },
       });
     });
@@ -149,7 +176,7 @@ export class Tunnel {
     if (this.#reportedRoute === null) this.#holdIfRelapsed();
     if (this.#reportedRoute !== relays.join()) this.#options.onRouteChange(relays);
     this.#reportedRoute = relays.join();
-    this.#events.onOpen();
+    this.#owner.onOpen();
   }
 
   #holdIfRelapsed(): void {
