@@ -26,6 +26,7 @@ import { benchFailover, formatFailover, formatFailoverTable } from './kv/failove
 import { benchGrowth, formatGrowth, formatGrowthTable } from './kv/growth.ts';
 import { benchIdle, formatIdleTable, hadSpuriousElection } from './kv/idle.ts';
 import { benchKv, formatKv, formatKvTable } from './kv/kv.ts';
+import { benchLinks, formatLinksTable } from './kv/links.ts';
 import { benchProfiles, formatProfiles } from './kv/profile.ts';
 import { benchReconnect, formatReconnect, formatReconnectTable } from './kv/reconnect.ts';
 import { killAll, stopAll } from './kv/tracked-resources.ts';
@@ -87,6 +88,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   ['registers', { isDefault: false, run: (print, _, options) => runRegistersBenchmarks(logProgress, print, options) }],
   ['rest', { isDefault: false, run: createRunner(benchRest, formatRestReport, formatRestTable) }],
   ['failover', { isDefault: false, run: createRunner(benchFailover, formatFailover, formatFailoverTable) }],
+  ['links', { isDefault: false, run: createRunner(benchLinks, formatLinksTable, formatLinksTable) }],
   ['reconnect', { isDefault: false, run: createRunner(benchReconnect, formatReconnect, formatReconnectTable) }],
   [
     'idle',
