@@ -40,7 +40,8 @@ jobs:
     timeout-minutes: 60
     strategy:
       fail-fast: false
-      matrix: { scenario: [randomFaults, aimedFaults, divergedMember, embeddedState, lastingConditions, brokenLinks, soundLinks] }
+      matrix:
+        scenario: [randomFaults, aimedFaults, divergedMember, embeddedState, lastingConditions, brokenLinks, soundLinks]
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4

@@ -187,7 +187,7 @@ describe('a cluster of processes', () => {
       await expect.poll(() => polder('write', 'relayed', '1', '--level', 'strong', '--member', member)).toBeDefined();
     await polder('heal');
     await expect.poll(() => polder('status')).not.toContain('is broken');
-    expect(await runAndCaptureExit('break', 'm1', 'm1')).toMatchObject({ code: 2 });
+    await expect(polder('break', 'm1', 'm1')).rejects.toMatchObject({ code: 2 });
   });
 
   it('writes consistent event logs despite killed members and cut links', async () => {

@@ -10,10 +10,14 @@ const NAMES = ['a', 'b', 'c'];
 function createFaultInjector() {
   const effects: unknown[] = [];
   const members = { members: NAMES.map((name, index) => ({ name, id: index + 1 })) } as unknown as ClusterMembers;
-  const transport = { setLink: (...link: unknown[]) => effects.push(link) } as unknown as PeerTransport;
+  const brokenLinks = new Set<number>();
+  const transport = {
+    setLink: (...link: unknown[]) => effects.push(link),
+    setLinkBroken: (peer: number, isBroken: boolean) => (isBroken ? brokenLinks.add(peer) : brokenLinks.delete(peer)),
+  } as unknown as PeerTransport;
   const faults = createLinkFaults(members, { id: 1 }, transport, (fault) => void effects.push(fault));
   const apply = (...rules: readonly object[]): void => faults.apply(parseLinkRules(JSON.stringify(rules), NAMES));
-  return { apply, effects, list: () => faults.list() };
+  return { apply, effects, brokenLinks, list: () => faults.list() };
 }
 
 test('delay and drop rules apply to the links they name, and later rules replace earlier ones', () => {
@@ -48,4 +52,12 @@ test.each([
   const error = { code: 'InvalidLinks', message: expect.stringContaining('rule 1') };
   expect(() => apply({ ...link, mode: 'block' }, { ...link, ...invalid })).toThrow(expect.objectContaining(error));
   expect(effects).toEqual([]);
+});
+
+test('a link stays broken until no rule for either direction breaks it', () => {
+  const { apply, brokenLinks } = createFaultInjector();
+  apply({ peer: 'b', direction: 'both', mode: 'break' }, { peer: 'b', direction: 'in', mode: 'clear' });
+  expect([...brokenLinks]).toEqual([2]);
+  apply({ peer: '*', direction: 'both', mode: 'clear' });
+  expect([...brokenLinks]).toEqual([]);
 });

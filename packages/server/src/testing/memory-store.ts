@@ -135,6 +135,7 @@ export class MemoryStore implements Store {
       quotaBytes: 2 ** 31,
       leaderChanges: 1,
       peersReachable: [],
+      peersRelayed: [],
       configuration: { index: 0, joint: false, nextMember: 2 },
     };
   }

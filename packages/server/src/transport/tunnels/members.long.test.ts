@@ -2,16 +2,19 @@
 import { temporaryDirectory } from '@polder/test-support/directories';
 import {
   closeMembers,
+  type MemberPlacement,
   STABLE_TIMING,
   startClusterOf,
   startTrackedMember,
 } from '@polder/test-support/in-process-cluster';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { startMember } from '../../index.ts';
+import { type Member, startMember } from '../../index.ts';
 import { replicatedSqlite } from '../../sqlite/index.ts';
 import { MEMBER_NAMES, pbftOptions } from '../../testing/pbft.test-support.ts';
 import { PeerTransport } from '../peer-transport.ts';
+
+type Database = Awaited<ReturnType<typeof replicatedSqlite>>;
 
 const LIMIT = { timeoutMs: 60_000 };
 const PATIENT = { timeout: 60_000 };
@@ -33,8 +36,8 @@ function keepOnlyLink(member: number, relay: number): void {
   }
 }
 
-const readStatus = async ({ clientUrl }, field: string) =>
-  (await (await fetch(`${clientUrl}/polder/status`)).json())[field];
+const readStatus = async (member: Member | undefined, field: string) =>
+  ((await (await fetch(`${member?.clientUrl}/polder/status`)).json()) as Record<string, unknown>)[field];
 const idOf = ({ name }: { readonly name: string }) => Number(name.slice(1));
 
 test('under PBFT, a member with one working link writes and reads', async () => {
@@ -51,14 +54,15 @@ test('under PBFT, a member with one working link writes and reads', async () => 
 });
 
 test("a member without a link to the leader shares SQLite's write lock with it", async () => {
-  const start = (placement) => replicatedSqlite({ ...placement, timing: STABLE_TIMING });
-  const migrate = (db) => db.migrate('create table counters (value); insert into counters values (0)', LIMIT);
+  const start = (placement: MemberPlacement) =>
+    replicatedSqlite({ dataDirectory: '', ...placement, timing: STABLE_TIMING });
+  const migrate = (db: Database) => db.migrate('create table counters (value); insert into counters values (0)', LIMIT);
   const { leader, followers } = await startClusterOf(start, migrate, {
     transport: 'tcp',
     directory: temporaryDirectory(),
   });
   keepOnlyLink(idOf(followers[0]), idOf(followers[1]));
-  const count = async (db) => {
+  const count = async (db: Database) => {
     for (let turn = 0; turn < 20; turn++) await db.execute('update counters set value = value + 1', [], LIMIT);
   };
   await Promise.all([count(followers[0]), count(leader)]);
@@ -69,8 +73,8 @@ test("a member without a link to the leader shares SQLite's write lock with it",
 
 test('a member that has fallen behind gets its snapshot through a tunnel', async () => {
   const sizes = { snapshotEntries: 10, trailingEntries: 0 };
-  const start = (placement) => startMember({ ...placement, timing: STABLE_TIMING }, { sizes });
-  const warmUp = (member) => member.put('ready', '', LIMIT);
+  const start = (placement: MemberPlacement) => startMember({ ...placement, timing: STABLE_TIMING }, { sizes });
+  const warmUp = (member: Member) => member.put('ready', '', LIMIT);
   const { leader, followers } = await startClusterOf(start, warmUp, {
     transport: 'tcp',
     directory: temporaryDirectory(),

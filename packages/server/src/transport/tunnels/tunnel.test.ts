@@ -1,6 +1,7 @@
 import { EventEmitter } from 'node:events';
+import type { Socket } from 'node:net';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Tunnel } from './tunnel.ts';
+import { Tunnel, type TunnelOptions } from './tunnel.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -8,13 +9,15 @@ afterEach(() => void vi.useRealTimers());
 /** Every route works, except those through `badRelays`. */
 function setUp(badRelays: number[] = []) {
   const attempts: string[] = [];
-  const openStream = (relays, onReady) => {
-    const stream = Object.assign(new EventEmitter(), { destroy: () => stream.emit('close') });
+  const openStream: TunnelOptions['openStream'] = (relays, onReady) => {
+    const stream = new EventEmitter() as Socket;
+    stream.destroy = () => (stream.emit('close'), stream);
     attempts.push(relays.join());
-    setTimeout(() => (badRelays.includes(relays[0]) ? stream.destroy() : onReady(stream)));
+    setTimeout(() => (badRelays.includes(Number(relays[0])) ? stream.destroy() : onReady(stream)));
     return stream;
   };
-  const handshake = (_, { onOpen }) => (setTimeout(onOpen), { flush() {}, close() {} });
+  const handshake: TunnelOptions['handshake'] = (_, { onOpen }) =>
+    (setTimeout(() => onOpen({} as never)), { flush() {}, close() {} }) as never;
   const tunnel = new Tunnel(
     { periodMs: 1_000, openStream, handshake, onRouteChange() {} },
     { onOpen() {}, onLost() {}, redial: () => false },
