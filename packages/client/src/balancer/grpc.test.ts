@@ -9,6 +9,7 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
+import { VirtualPlatform } from '@polder/resilience/testing';
 import { afterEach, expect, test } from 'vitest';
 import { grpcTarget } from './grpc.ts';
 import { type Balancer, balancer } from './index.ts';
@@ -95,17 +96,21 @@ test('retries an idempotent call once on each remaining backend, and never retri
   expect(callCounts(backends)).toEqual([1, 1, 1]);
 });
 
-test.each(['before', 'after'])('calls avoid backends that are unreachable, or fail %s their headers', async (when) => {
-  const [good, bad, stopped] = [
-    await startBackend(),
-    await startBackend(status.INTERNAL, when === 'after'),
-    await startBackend(),
-  ];
+test('calls avoid failing and unreachable backends', async () => {
+  const [good, bad, stopped] = [await startBackend(), await startBackend(status.INTERNAL), await startBackend()];
   stopped.stop();
   const client = connect(balancer([good.address, bad.address, stopped.address]));
   for (let call = 0; call < 100; call++) await callSay(client);
   expect(bad.callCount).toBeLessThan(10);
   expect(good.callCount).toBe(100 - bad.callCount);
+});
+
+test('a call that fails after its headers is a failure of its backend', async () => {
+  const { address } = await startBackend(status.INTERNAL, true);
+  // The clock stands still, so only a failure can raise the latency above its initial 10 ms.
+  const api = balancer([address], { runtime: new VirtualPlatform().runtime });
+  expect(await callSay(connect(api))).toBe(status.INTERNAL);
+  expect(api.status()[0]?.latencyMs).toBeGreaterThan(10);
 });
 
 test('an open stream does not count as a call in flight', async () => {
