@@ -31,6 +31,17 @@ test.each<[string, (caller: VirtualProcess) => unknown]>([
   expect(seen.services.size).toBe(0);
 });
 
+test('the map of a distant caller that is nearly always blocked is not marked as old', async () => {
+  const { clock, caller, seen } = await startService();
+  caller.minLatencyMs = 1_400;
+  void caller.blockRepeatedly(2 * SECOND, () => 100);
+  await clock.sleep(60 * SECOND);
+  for (let check = 0; check < 200; check++) {
+    await clock.sleep(SECOND / 10);
+    expect(seen.services.isOld).toBe(false);
+  }
+});
+
 test('repeated outages of a caller do not keep a dead instance listed', async () => {
   const { clock, caller, instance, seen } = await startService();
   instance.kill();

@@ -40,7 +40,7 @@ export class HealthProbe {
   }
 
   get isStoreReachable(): boolean {
-    return this.#lastResponse.elapsedMs() < STALE_AFTER_MS;
+    return this.#lastResponse.elapsedMs() < STALE_AFTER_MS + Math.min(this.#delays.timeoutMs, STALE_AFTER_MS);
   }
 
   /** True during and shortly after an outage. A leased key may then be missing although its owner is still alive. */
