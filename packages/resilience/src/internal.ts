@@ -1,3 +1,4 @@
 /** Plumbing for Polder's other packages. It is not public, and may change in any release. */
 export { isTimeout } from './base/classify.ts';
 export { watchBody } from './base/watched-body.ts';
+export { scheduleInSteps } from './runtime/stepped-timer.ts';

@@ -64,11 +64,6 @@ export class Backends {
   }
 
   pick(isUsable?: (address: string) => boolean): PickedBackend | null {
-    return this.startCall(isUsable);
-  }
-
-  /** @internal Like `pick`, for callers that also report the headers and the body of the response. */
-  startCall(isUsable?: (address: string) => boolean): BackendCall | null {
     return this.#picker.pick(isUsable);
   }
 
@@ -140,6 +135,11 @@ export class Backends {
       return [];
     }
   }
+}
+
+/** Like `pick`, for the adapters that also report the headers and the body of the response. */
+export function startCall(backends: Backends, isUsable: (address: string) => boolean): BackendCall | null {
+  return backends.pick(isUsable) as BackendCall | null;
 }
 
 /** Parses an http or https URL, or a bare `host:port`. The latter is prefixed with `protocol`. */

@@ -8,10 +8,10 @@ import {
   retry,
   type TimerHandle,
 } from '@polder/resilience';
-import { isTimeout, watchBody } from '@polder/resilience/internal';
+import { isTimeout, scheduleInSteps, watchBody } from '@polder/resilience/internal';
 import { argumentTypeError, ClientError, misuseError, redactAddress } from '../support/error.ts';
 import type { BackendCall, CallResult } from './backend-call.ts';
-import { type Backends, parseBackendUrl } from './backends.ts';
+import { type Backends, parseBackendUrl, startCall } from './backends.ts';
 
 /** The options of `fetch`, and whether the request may be retried. */
 export interface BalancedInit extends RequestInit {
@@ -94,7 +94,7 @@ export class BalancedCall {
   }
 
   async #attempt(signal: AbortSignal): Promise<Response> {
-    const backend = this.#backends.startCall((address) => !this.#triedAddresses.has(address));
+    const backend = startCall(this.#backends, (address) => !this.#triedAddresses.has(address));
     if (backend === null) throw noBackendError(this.#triedAddresses.size > 0);
     this.#triedAddresses.add(backend.address);
     const headerTimeout = this.#startTimeout();
@@ -142,7 +142,7 @@ export class BalancedCall {
     const reason = new DOMException(`The backend sent no headers within ${timeoutMs} ms.`, 'TimeoutError');
     return {
       signal: headerTimeout.signal,
-      timer: runtime.platform.schedule(timeoutMs, () => headerTimeout.abort(reason)),
+      timer: scheduleInSteps(runtime.platform, timeoutMs, () => headerTimeout.abort(reason)),
     };
   }
 }

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { service } from '@polder/resilience';
 import { VirtualPlatform } from '@polder/resilience/testing';
 import { afterEach, describe, expect, test } from 'vitest';
 import type { Entry } from '../store/types.ts';
@@ -143,6 +144,13 @@ describe('fetch', () => {
       expect((await api.fetch('/', { method: 'POST', body: 'x' })).status).toBe(200);
     }
     expect(goodBackend.requests).toHaveLength(10);
+  });
+
+  test('sends a GET once if the caller of a service around it says that it is not idempotent', async () => {
+    const backends = await Promise.all([startBackend(respondWithStatus(503)), startBackend(respondWithStatus(503))]);
+    const users = service('users', { timeout: '60s', fetch: balancer(backends.map(({ address }) => address)).fetch });
+    await users.fetch('/', { idempotent: false });
+    expect(allRequests(backends)).toHaveLength(1);
   });
 
   test('never retries a request whose body is a stream', async () => {

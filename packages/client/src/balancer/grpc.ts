@@ -9,7 +9,7 @@ import { argumentTypeError, misuseError } from '../support/error.ts';
 import { checkOptions, requireType } from '../support/options.ts';
 import { toSocketAddress } from '../support/socket-address.ts';
 import type { BackendCall, CallResult } from './backend-call.ts';
-import { type Backends, parseBackendUrl } from './backends.ts';
+import { type Backends, parseBackendUrl, startCall } from './backends.ts';
 
 type Connection = InstanceType<typeof experimental.LeafLoadBalancer>;
 type Addresses = Parameters<experimental.LoadBalancer['updateAddressList']>[0];
@@ -302,7 +302,7 @@ class ReadyPicker implements experimental.Picker {
     const isReady = (address: string): boolean => this.#readyConnections.has(address);
     const isUntried = (address: string): boolean => isReady(address) && attempts?.triedAddresses.has(address) !== true;
     // If all backends were tried, reuse one. With a single backend, a retry can then succeed after a restart.
-    const picked = this.#backends.startCall(isUntried) ?? this.#backends.startCall(isReady);
+    const picked = startCall(this.#backends, isUntried) ?? startCall(this.#backends, isReady);
     const connection = this.#readyConnections.get(picked?.address ?? '');
     if (picked === null || connection === undefined) return new experimental.UnavailablePicker().pick(call);
     attempts?.begin(picked);

@@ -138,6 +138,15 @@ function readRetryAfter(subject: unknown, platform: Pick<Platform, 'unixMs'>): n
   return sentAtMs === undefined ? undefined : Math.max(0, retryAtMs - sentAtMs);
 }
 
+/** Returns the names in a response's `Vary`, in lower case. */
+export function listVaryingHeaders(response: unknown): string[] {
+  return (
+    getHeader(getProperty(response, 'headers'), 'vary')
+      ?.toLowerCase()
+      .match(/[^\s,]+/g) ?? []
+  );
+}
+
 export function getHeader(headers: unknown, name: string): string | undefined {
   if (typeof headers !== 'object' || headers === null) return undefined;
   const { get } = headers as { get?: unknown };
@@ -156,7 +165,7 @@ const HTTP_DATE_PATTERNS = [
 ];
 
 /** Parses an HTTP date to milliseconds since 1970. */
-function parseHttpDate(text: string): number | undefined {
+export function parseHttpDate(text: string): number | undefined {
   for (const pattern of HTTP_DATE_PATTERNS) {
     const { day, month = '', year, time = '' } = pattern.exec(text)?.groups ?? {};
     const monthIndex = MONTHS.indexOf(month);

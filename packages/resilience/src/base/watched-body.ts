@@ -41,6 +41,9 @@ export function watchBody(value: unknown, platform: Platform): WatchedBody | nul
 export class WatchedBody {
   /** Whether a policy's timer will abort the body. */
   hasTimeLimit = false;
+  /** The attempts whose cancellation aborts the body. */
+  readonly attempts = new Set<{ readonly isCancelled: boolean }>();
+  #isReadLate = false;
   readonly #readListeners = new Listeners<boolean>();
   readonly #verdictListeners = new Listeners<Failure | null>();
   readonly #unreadTimer: TimerHandle;
@@ -81,7 +84,9 @@ export class WatchedBody {
     return () => report(null);
   }
 
+  /** Called before each read. */
   beginReading(): void {
+    for (const attempt of this.attempts) this.#isReadLate ||= attempt.isCancelled;
     if (this.#hasReader) return;
     this.#hasReader = true;
     this.#unreadTimer.cancel();
@@ -90,10 +95,11 @@ export class WatchedBody {
 
   report(failure: Failure | null): void {
     if (this.#verdict) return;
-    this.#verdict = failure;
+    // An abort that came while nobody waited shows a late or slow reader, and says nothing about the target.
+    this.#verdict = this.#isReadLate ? null : failure;
     this.#unreadTimer.cancel();
     if (this.#hasReader) this.#readListeners.emit(false);
-    this.#verdictListeners.emit(failure);
+    this.#verdictListeners.emit(this.#verdict);
   }
 }
 

@@ -1,7 +1,7 @@
 import { withDefaults } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
-import { bufferResponse, isUnreadResponse } from '../base/response.ts';
-import type { Call, CallOptions, Work } from '../pipeline/call.ts';
+import { bufferResponse, isUnreadResponse, listVaryingHeaders } from '../base/response.ts';
+import type { Call, RequestIdentity, Work } from '../pipeline/call.ts';
 import { type Context, FailedResponse } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
@@ -10,12 +10,33 @@ import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/polic
 interface Flight {
   /** Resolves with a function that creates each caller's own copy of the outcome. */
   readonly outcomeFactory: Promise<() => Outcome<unknown>>;
-  readonly controller: AbortController;
-  callerCount: number;
+  readonly callers: Callers;
+  /** The request of the caller who started the flight. */
+  readonly request: RequestIdentity | undefined;
+}
+
+/** Aborts a flight when its last caller has aborted. It does not reference the response, which must remain collectable. */
+class Callers {
+  readonly controller = new AbortController();
+  count = 0;
+
+  /** The listener outlives the call, because a caller may also abort while it reads the response body. */
+  add(signal: AbortSignal): void {
+    this.count++;
+    const listener = {
+      handleEvent: (): void => {
+        if (--this.count === 0) this.controller.abort(signal.reason);
+      },
+    };
+    // The signal may be aborted already: the work has started, and may have aborted it synchronously.
+    if (signal.aborted) listener.handleEvent();
+    else signal.addEventListener('abort', listener);
+  }
 }
 
 export class Coalesce extends Policy<never, 'key'> {
-  readonly #flights = new Map<string, Flight>();
+  /** The flights that callers may join, by key and by what distinguishes their requests. */
+  readonly #flights = new Map<string, Map<string, Flight>>();
   #joinedCount = 0;
 
   constructor(options: PolicyOptions = {}) {
@@ -32,53 +53,57 @@ export class Coalesce extends Policy<never, 'key'> {
   }
 
   override inspect(): Readonly<Record<string, unknown>> {
-    return { flights: this.#flights.size, joined: this.#joinedCount };
+    const flights = [...this.#flights.values()].flatMap((byRequest) => [...byRequest.values()]).filter(isJoinable);
+    return { flights: flights.length, joined: this.#joinedCount };
   }
 
   async #execute(inner: Frame, work: Work<unknown>, call: Call, context: Context): Promise<Outcome<unknown>> {
-    const key = getFlightKey(call.options);
-    if (key === undefined) {
-      return (await inner.run(work, call.innerOptions(context, context.signal), false)) as Outcome<unknown>;
+    const { key, request } = call.options ?? {};
+    const runAlone = async (): Promise<Outcome<unknown>> =>
+      (await inner.run(work, call.innerOptions(context, context.signal), false)) as Outcome<unknown>;
+    call.hasJoinedFlight = false;
+    if (key === undefined) return runAlone();
+    if (request?.variant === null) {
+      const outcome = await runAlone();
+      // A later reader must not get a response from before the change.
+      if (request.mayChangeResource) this.#flights.delete(key);
+      return outcome;
     }
-    const flight = this.#flights.get(key) ?? this.#start(key, inner, work, call, context);
-    if (flight.callerCount++ > 0) {
-      this.#joinedCount++;
-      call.reporter.coalesced(call.options?.key as string);
-    }
-    // The abort listener outlives the call, because a caller may also abort while it reads the response body.
-    const { signal } = context;
-    const listener = { handleEvent: () => this.#detachCaller(key, flight, signal.reason) };
-    // The signal may be aborted already: the work was started above, and may have aborted it synchronously.
-    if (signal.aborted) listener.handleEvent();
-    else signal.addEventListener('abort', listener);
-    const copyOutcome = await flight.outcomeFactory;
-    return copyOutcome();
+    const distinction = distinguish(request);
+    const running = this.#flights.get(key)?.get(distinction);
+    const isJoining = running !== undefined && isJoinable(running);
+    const flight = isJoining ? running : this.#start(key, distinction, inner, work, call, context);
+    flight.callers.add(context.signal);
+    if (!isJoining) return (await flight.outcomeFactory)();
+    this.#joinedCount++;
+    call.reporter.coalesced(key);
+    const outcome = (await flight.outcomeFactory)();
+    if (outcome.ok && variesBetween(outcome.value, flight.request, request)) return runAlone();
+    call.hasJoinedFlight = true;
+    return outcome;
   }
 
   /** Starts a flight. It has its own signal, because the first caller may abort while others still wait. */
-  #start(key: string, inner: Frame, work: Work<unknown>, call: Call, context: Context): Flight {
-    const controller = new AbortController();
+  #start(key: string, distinction: string, inner: Frame, work: Work<unknown>, call: Call, context: Context): Flight {
+    const callers = new Callers();
+    const { signal } = callers.controller;
     // The outcome is shared, so it must depend neither on this caller's deadline nor on its earlier errors.
-    const options = { ...call.innerOptions(context, controller.signal), parent: undefined, failure: undefined };
+    const options = { ...call.innerOptions(context, signal), parent: undefined, failure: undefined };
     const outcomeFactory = inner.run(work, options, false).then((outcome) => {
-      this.#remove(key, flight);
-      return shareOutcome(flight.callerCount, outcome as Outcome<unknown>);
+      const byRequest = this.#flights.get(key);
+      if (byRequest?.get(distinction) === flight) byRequest.delete(distinction);
+      if (byRequest?.size === 0) this.#flights.delete(key);
+      return shareOutcome(callers.count, outcome as Outcome<unknown>);
     });
-    const flight: Flight = { outcomeFactory, controller, callerCount: 0 };
-    this.#flights.set(key, flight);
+    const flight: Flight = { outcomeFactory, callers, request: options.request };
+    this.#flights.set(key, (this.#flights.get(key) ?? new Map<string, Flight>()).set(distinction, flight));
     return flight;
   }
+}
 
-  #detachCaller(key: string, flight: Flight, reason: unknown): void {
-    if (--flight.callerCount > 0) return;
-    // A new caller must not join work that is being aborted.
-    this.#remove(key, flight);
-    flight.controller.abort(reason);
-  }
-
-  #remove(key: string, flight: Flight): void {
-    if (this.#flights.get(key) === flight) this.#flights.delete(key);
-  }
+/** A new caller must not join work that is being aborted. */
+function isJoinable({ callers }: Flight): boolean {
+  return !callers.controller.signal.aborted;
 }
 
 /**
@@ -99,12 +124,19 @@ const CONDITION_HEADERS = [
   'if-unmodified-since',
 ];
 
-/** Returns undefined for a call that shares no flight. */
-function getFlightKey({ key, request }: CallOptions = {}): string | undefined {
-  if (request === undefined) return key;
-  if (request.variant === null) return undefined;
-  const distinctions = [request.variant, ...CONDITION_HEADERS.map((name) => request.getHeader(name) ?? '')];
-  return distinctions.every((each) => each === '') ? key : `\0${JSON.stringify([key, distinctions])}`;
+/** Requests with one key share a flight only if this is equal too. */
+function distinguish(request: RequestIdentity | undefined): string {
+  return JSON.stringify([request?.variant ?? '', ...CONDITION_HEADERS.map((name) => request?.getHeader(name) ?? '')]);
+}
+
+/** Whether the response's `Vary` says that the second request might have got another one. */
+function variesBetween(
+  response: unknown,
+  first: RequestIdentity | undefined,
+  second: RequestIdentity | undefined,
+): boolean {
+  if (first === undefined || second === undefined) return false;
+  return listVaryingHeaders(response).some((name) => name === '*' || first.getHeader(name) !== second.getHeader(name));
 }
 
 /**

@@ -1,5 +1,5 @@
 /** What HTTP lets a private cache keep, and serve after an error: RFC 9111, and `stale-if-error` of RFC 5861. */
-import { getHeader } from '../base/response.ts';
+import { getHeader, listVaryingHeaders, parseHttpDate } from '../base/response.ts';
 import { getHttpStatus } from '../base/service-error.ts';
 import type { RequestIdentity } from '../pipeline/call.ts';
 
@@ -40,13 +40,10 @@ export function decideCacheAction(value: unknown, request: RequestIdentity | und
   const validator = getHeader(headers, 'etag') ?? getHeader(headers, 'last-modified');
   if (status === 304) return { type: 'confirm', validator };
   if (!REPRESENTING_STATUSES.has(status)) return { type: 'none' };
-  const varyingNames =
-    getHeader(headers, 'vary')
-      ?.toLowerCase()
-      .match(/[^\s,]+/g) ?? [];
+  const varyingNames = listVaryingHeaders(value);
   const usableForMs = getUsableForMs(headers);
   const isForbidden = parseCacheControl(request?.getHeader('cache-control')).has('no-store');
-  if (isForbidden || usableForMs <= 0 || varyingNames.some((name) => name === '*')) return { type: 'discard' };
+  if (isForbidden || usableForMs <= 0 || varyingNames.includes('*')) return { type: 'discard' };
   const varyingHeaders = varyingNames.map((name) => [name, request?.getHeader(name)] as const);
   return { type: 'store', limits: { usableForMs, varyingHeaders, validator } };
 }
@@ -61,9 +58,16 @@ function getUsableForMs(headers: unknown): number {
   const directives = parseCacheControl(getHeader(headers, 'cache-control'));
   // With an argument, `no-cache` concerns only the header fields that it names.
   if (directives.has('no-store') || directives.get('no-cache') === '') return 0;
-  const freshForMs = parseSecondsToMs(directives.get('max-age')) - parseSecondsToMs(getHeader(headers, 'age'));
+  const lifetimeMs = directives.has('max-age') ? parseSecondsToMs(directives.get('max-age')) : measureExpires(headers);
+  const freshForMs = lifetimeMs - parseSecondsToMs(getHeader(headers, 'age'));
   if (directives.has('must-revalidate')) return freshForMs;
   return directives.has('stale-if-error') ? freshForMs + parseSecondsToMs(directives.get('stale-if-error')) : Infinity;
+}
+
+/** Returns the time from a response's Date to its Expires, so that only the server's clock matters. */
+function measureExpires(headers: unknown): number {
+  const [dateMs, expiresMs] = ['date', 'expires'].map((name) => parseHttpDate(getHeader(headers, name) ?? ''));
+  return dateMs === undefined || expiresMs === undefined ? 0 : expiresMs - dateMs;
 }
 
 /** Returns each directive's argument, which is empty if it has none. */

@@ -140,8 +140,9 @@ class StaleCacheStage extends SlowPathStage {
     const cache = this.#cache;
     const request = call.options?.request;
     const outcome = call.outcome();
-    // A degraded result, such as the fallback value of an inner policy, says nothing about the resource.
-    const isFromTarget = call.degraded === undefined;
+    // A degraded result, such as the fallback value of an inner policy, says nothing about the resource. A shared one
+    // is as old as the call that fetched it, which applies it itself.
+    const isFromTarget = call.degraded === undefined && !call.hasJoinedFlight;
     const isSuccess = isFromTarget && classify(outcome) === 'success';
     if (request?.mayChangeResource === true) {
       if (isSuccess) cache.results.invalidate(ticket);

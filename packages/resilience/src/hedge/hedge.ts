@@ -144,6 +144,11 @@ function hadNoEffect({ outcome }: FinishedAttempt): boolean {
   return !outcome.ok && claimsNoEffect(outcome.error);
 }
 
+/** Lets the caller abort the winner's body. The listener must not reference the response, which must remain collectable. */
+function forwardAbort(signal: AbortSignal, controller: AbortController): void {
+  signal.addEventListener('abort', { handleEvent: () => controller.abort(signal.reason) });
+}
+
 /** The racing attempts of one call. */
 class HedgeRace {
   readonly #hedge: Hedge;
@@ -177,9 +182,7 @@ class HedgeRace {
     });
   }
 
-  /**
-   * Handles the caller's abort. The abort may also arrive after the race, while the caller reads the winner's response.
-   */
+  /** Handles the caller's abort during the race. */
   handleEvent(): void {
     this.#cancel(this.#controllers, this.#context.signal.reason);
   }
@@ -237,6 +240,8 @@ class HedgeRace {
     if (failure !== null && failure !== winner) releaseResponse(failure.outcome);
     const losers = this.#controllers.filter((controller) => controller !== winner.controller);
     this.#cancel(losers, new Error('Cancelled because another hedged attempt finished first.'));
+    this.#context.signal.removeEventListener('abort', this);
+    forwardAbort(this.#context.signal, winner.controller);
     const { outcome } = winner;
     this.#resolve(outcome.ok && winner === failure ? { gaveUp: 'attempts', ...outcome } : outcome);
   }

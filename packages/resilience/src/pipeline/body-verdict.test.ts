@@ -15,6 +15,12 @@ function createResponse() {
   };
 }
 
+async function fetchEndlessBody(_: unknown, init?: RequestInit): Promise<Response> {
+  const { response, breakOff } = createResponse();
+  init?.signal?.addEventListener('abort', breakOff);
+  return response;
+}
+
 function setUp(options: Partial<BreakerOptions> = { consecutiveFailures: 2 }) {
   const clock = new VirtualPlatform();
   const { runtime } = clock;
@@ -102,12 +108,12 @@ describe('a body that nobody reads', () => {
   test('holds no slot, and counts as a success even if the timeout aborts it later', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
-    const fetch = async (_: unknown, init?: RequestInit) => {
-      const { response, breakOff } = createResponse();
-      init?.signal?.addEventListener('abort', breakOff);
-      return response;
-    };
-    const users = service('users', { runtime, fetch, limit: bulkhead({ limit: 1, runtime }), retry: null });
+    const users = service('users', {
+      runtime,
+      fetch: fetchEndlessBody,
+      limit: bulkhead({ limit: 1, runtime }),
+      retry: null,
+    });
     for (let count = 0; count < 3; count++) await users.fetch('http://users/');
     await clock.advance(100);
     expect(users.counters()).toMatchObject({ succeeded: 3 });
@@ -148,16 +154,25 @@ describe('a body that nobody reads', () => {
   );
 });
 
+test.each([
+  ['begins after the timeout', async () => {}],
+  ['pauses until after the timeout', (reader: ReadableStreamDefaultReader) => reader.read()],
+])('a reader that %s gets the error, but the target is not blamed', async (_, readFirst) => {
+  const { clock, circuit } = setUp({ consecutiveFailures: 1 });
+  const users = service('users', { runtime: clock.runtime, fetch: fetchEndlessBody, perAttempt: [circuit] });
+  const reader = bodyOf(await users.fetch('http://users/')).getReader();
+  await readFirst(reader);
+  await clock.advance('5s');
+  await expect(reader.read()).rejects.toThrow();
+  expect(circuit.state).toMatchObject({ state: 'closed', failures: 0 });
+  expect(users.counters()).toMatchObject({ calls: 1, succeeded: 1, timeouts: 0 });
+});
+
 describe('a probe', () => {
   test('whose body hangs until the timeout opens the breaker again, even after probeFor', async () => {
     const { clock, circuit, halfOpen } = setUp();
     await halfOpen();
-    const fetch = async (_: unknown, init?: RequestInit) => {
-      const { response, breakOff } = createResponse();
-      init?.signal?.addEventListener('abort', breakOff);
-      return response;
-    };
-    const users = service('users', { runtime: clock.runtime, fetch, perAttempt: [circuit] });
+    const users = service('users', { runtime: clock.runtime, fetch: fetchEndlessBody, perAttempt: [circuit] });
     track((await users.fetch('http://users/')).text());
     await clock.advance('4s');
     await expect(users.fetch('http://users/')).rejects.toMatchObject({ code: 'CIRCUIT_OPEN' });

@@ -1,17 +1,21 @@
 import { ResilienceError } from '../base/outcome.ts';
 import type { WatchedBody } from '../base/watched-body.ts';
 import type { TimerHandle } from '../runtime/runtime.ts';
+import { scheduleInSteps } from '../runtime/stepped-timer.ts';
 import type { Call } from './call.ts';
 import { type Context, whenCollected } from './context.ts';
 import type { Reporter } from './reporter.ts';
+
+const ATTEMPT_TIMEOUT_REMEDY =
+  "To wait longer, raise the service's option attemptTimeout. A call's own timeout cannot extend it.";
 
 /** The settings of a timeout policy, or of a call's own `timeout`. */
 interface TimeLimit {
   readonly name: string;
   readonly afterMs: number;
   readonly coversBody: boolean;
-  /** A sentence for the error's message that says how to raise the limit. */
-  readonly remedy?: string | undefined;
+  /** Whether this is a service's `attemptTimeout`, which judges the target rather than setting a deadline. */
+  readonly isAttemptTimeout?: boolean;
 }
 
 /**
@@ -41,7 +45,12 @@ export class CallTimer {
     this.#depth = depth;
     this.#isCooperative = cooperative;
     this.#call = call;
-    this.#timer = call.runtime.platform.schedule(limit.afterMs, () => this.#expire());
+    const { platform } = call.runtime;
+    const expire = (): void => this.#expire();
+    this.#timer =
+      limit.isAttemptTimeout === true
+        ? scheduleInSteps(platform, limit.afterMs, expire)
+        : platform.schedule(limit.afterMs, expire);
     call.deadline = Math.min(call.deadline, call.runtime.now() + limit.afterMs);
   }
 
@@ -74,13 +83,13 @@ export class CallTimer {
   #expire(): void {
     const call = this.#call;
     if (call === null) {
-      this.#error = createTimeoutError(this.#limit, this.#reporter.pipeline, undefined);
+      this.#error = createTimeoutError(this.#limit, this.#reporter.pipeline, true, undefined);
       this.#context?.cancel(this.#error);
       return;
     }
     // If the timeout expires between two attempts, the previous attempt's error becomes the cause.
     const cause = call.isRunning ? undefined : call.error;
-    const error = createTimeoutError(this.#limit, this.#reporter.pipeline, cause);
+    const error = createTimeoutError(this.#limit, this.#reporter.pipeline, call.context !== null, cause);
     this.#error = error;
     call.reporter.timedOut(this.#limit.afterMs);
     call.cancel(this.#depth, error, this.#isCooperative);
@@ -96,9 +105,15 @@ function recaptureStack(error: Error): void {
   captureStackTrace?.(error);
 }
 
-function createTimeoutError(limit: TimeLimit, pipeline: string, cause: unknown): ResilienceError<'TIMEOUT'> {
+function createTimeoutError(
+  limit: TimeLimit,
+  pipeline: string,
+  hasStarted: boolean,
+  cause: unknown,
+): ResilienceError<'TIMEOUT'> {
   const label = pipeline === limit.name ? `"${limit.name}"` : `"${limit.name}" of "${pipeline}"`;
-  const remedy = limit.remedy === undefined ? '' : ` ${limit.remedy}`;
-  const message = `${label} timed out after ${limit.afterMs} ms. The work may have been executed.${remedy}`;
+  const effect = hasStarted ? 'The work may have been executed.' : 'The work was not started.';
+  const remedy = limit.isAttemptTimeout === true ? ` ${ATTEMPT_TIMEOUT_REMEDY}` : '';
+  const message = `${label} timed out after ${limit.afterMs} ms. ${effect}${remedy}`;
   return new ResilienceError('TIMEOUT', message, undefined, cause === undefined ? undefined : { cause });
 }

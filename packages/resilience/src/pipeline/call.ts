@@ -91,6 +91,8 @@ export class Call {
   error: unknown = undefined;
   degraded: Degradation | undefined = undefined;
   gaveUp: GiveUpReason | undefined = undefined;
+  /** Whether `coalesce` gave this call the outcome of another. */
+  hasJoinedFlight = false;
 
   // The current attempt.
   attempt = 1;
@@ -201,9 +203,10 @@ export class Call {
    * slot reports a final outcome.
    */
   watchBody(): WatchedBody | null {
-    return this.ok && this.degraded === undefined && !this.immediate
-      ? watchBody(this.value, this.runtime.platform)
-      : null;
+    if (!this.ok || this.degraded !== undefined || this.immediate) return null;
+    const body = watchBody(this.value, this.runtime.platform);
+    if (this.context !== null) body?.attempts.add(this.context);
+    return body;
   }
 
   /** Whether anybody outside the frame can cancel the call. */

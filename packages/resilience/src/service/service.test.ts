@@ -7,6 +7,7 @@ import { hedge } from '../hedge/hedge.ts';
 import { throttle } from '../limits/throttle.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
+import { Runtime } from '../runtime/runtime.ts';
 import { Deferred, refusedError, resetError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { type ServiceOptions, service } from './service.ts';
 
@@ -173,6 +174,26 @@ describe('timeouts', () => {
     const { clock, users } = setUp([hangingResponse]);
     const error = await advanceAndGetStatus(clock, users.fetch(USERS_URL, { method: 'POST', timeout: '30s' }));
     expect(error).toMatchObject({ code: 'TIMEOUT', message: expect.stringMatching(/2000 ms.*attemptTimeout/) });
+  });
+
+  test("a block of the caller's event loop does not use up the attempt's timeout", async () => {
+    const clock = new VirtualPlatform();
+    // The block delays the timers that are due during it.
+    const schedule = (delayMs: number, callback: () => void) =>
+      clock.schedule(Math.max(delayMs, 2_000 - clock.now()), callback);
+    const runtime = new Runtime({ now: () => clock.now(), random: () => clock.random(), schedule });
+    const fetch = () => new Promise<Response>((resolve) => clock.schedule(2_100, () => resolve(new Response())));
+    const call = service('users', { runtime, fetch }).fetch(USERS_URL, { method: 'POST' });
+    expect(await advanceAndGetStatus(clock, call)).toBe(200);
+  });
+
+  test('a call that times out in the queue says that it was not started', async () => {
+    const { clock, users } = setUp([hangingResponse], ({ runtime }) => ({
+      limit: bulkhead({ limit: 1, queue: 1, runtime }),
+    }));
+    track(users.fetch(USERS_URL));
+    const error = await advanceAndGetStatus(clock, users.fetch(USERS_URL, { method: 'POST', timeout: '1s' }));
+    expect(error).toMatchObject({ code: 'TIMEOUT', message: expect.stringContaining('not started') });
   });
 
   test('attemptTimeout is derived from timeout, and each can be set or disabled', async () => {

@@ -88,8 +88,6 @@ type FetchInitArgs<RequiredOptions extends RunOptionName> = [RequiredOptions] ex
 
 const DEFAULT_TIMEOUT_MS = 5_000;
 const ATTEMPT_TIMEOUT_FRACTION = 0.4;
-const ATTEMPT_TIMEOUT_REMEDY =
-  "To wait longer, raise the service's option attemptTimeout. A call's own timeout cannot extend it.";
 /**
  * Fraction of the timeout that a call may spend queued. A call that waited longer would take a concurrency slot without
  * having time for a full attempt.
@@ -135,7 +133,9 @@ export class Service<Substitute = never, RequiredOptions extends RunOptionName =
       idempotent: !isSingleAttempt,
       once: isSingleAttempt,
     };
-    const work: Work<Response> = ({ signal }) => this.#fetch(request.input, { ...request.init, signal });
+    // The `fetch` may be a balancer's, which retries too.
+    const innerInit = idempotent === false ? { ...request.init, idempotent } : request.init;
+    const work: Work<Response> = ({ signal }) => this.#fetch(request.input, { ...innerInit, signal });
     return await this.run(work, ...([options] as unknown as RunOptionsArgs<RequiredOptions>));
   };
 
@@ -198,10 +198,7 @@ function buildPolicies(options: ServiceOptions<readonly AnyPolicy[]>): readonly 
     limit,
     attemptTimeoutMs === null
       ? null
-      : new Timeout(
-          { ...runtimeOption, name: 'attempt', after: attemptTimeoutMs, body: false },
-          ATTEMPT_TIMEOUT_REMEDY,
-        ),
+      : new Timeout({ ...runtimeOption, name: 'attempt', after: attemptTimeoutMs, body: false }, true),
   ];
   return orderedPolicies.filter((policy) => policy !== null) as unknown as readonly [AnyPolicy, ...AnyPolicy[]];
 }

@@ -12,12 +12,19 @@ import {
 
 type Reply = Response | Promise<Response>;
 
-function setUp(createPolicy: (options: { runtime: Runtime }) => AnyPolicy = staleCache) {
+type CreatePolicy = (options: { runtime: Runtime }) => AnyPolicy;
+
+function setUp(createPolicy: CreatePolicy = staleCache, ...innerPolicies: CreatePolicy[]) {
   const clock = new VirtualPlatform();
   const { runtime } = clock;
   const policy = createPolicy({ runtime });
   const fetch = async (_: unknown, init: unknown) => (init as { reply: Reply }).reply;
-  const shop = service('shop', { runtime, fetch, retry: null, perCall: [policy] });
+  const shop = service('shop', {
+    runtime,
+    fetch,
+    retry: null,
+    perCall: [policy, ...innerPolicies.map((create) => create({ runtime }))],
+  });
   /** Sends a request, to which the server would give `reply`. Resolves with the status and the body. */
   const ask = async (reply: Reply, init: ServiceInit = {}) => {
     const response = (await shop.fetch('http://shop/', { key: 'a', reply, ...init } as never)) as Response;
@@ -77,6 +84,35 @@ test('coalesced callers can each read a failed response', async () => {
   expect(answers).toEqual(['503 busy', '503 busy']);
 });
 
+test('a read that begins after a change does not join one from before it', async () => {
+  const { ask, askInOutage } = setUp(staleCache, coalesce);
+  const late = new Deferred<Response>();
+  const olderRead = ask(late.promise);
+  await ask(status(204), { method: 'PUT' });
+  const newerRead = ask(ok('new'));
+  late.resolve(ok('old'));
+  expect([await olderRead, await newerRead, await askInOutage()]).toEqual(['200 old', '200 new', '200 new']);
+});
+
+test('a shared response does not overwrite that of a call which began after it was requested', async () => {
+  const { ask, askInOutage } = setUp(staleCache, coalesce);
+  const late = new Deferred<Response>();
+  const reads = [ask(late.promise)];
+  await ask(ok('new'), { headers: { 'if-none-match': '"0"' } });
+  reads.push(ask(status(500)));
+  late.resolve(ok('old'));
+  await Promise.all(reads);
+  expect(await askInOutage()).toBe('200 new');
+});
+
+test('a coalesced caller sends its own request if the response varies by a header that differs', async () => {
+  const { ask } = setUp(coalesce);
+  const askIn = (language: string, body: string) =>
+    ask(ok(body, { vary: 'Accept-Language' }), { headers: { 'accept-language': language } });
+  const answers = await Promise.all([askIn('nl', 'tulp'), askIn('en', 'tulip'), askIn('nl', 'unsent')]);
+  expect(answers).toEqual(['200 tulp', '200 tulip', '200 tulp']);
+});
+
 test('only a request that can be cached needs a key', async () => {
   const shop = service('shop', { fetch: async () => status(204), perCall: [staleCache()] });
   expect((await shop.fetch('http://shop/', { method: 'POST' })).status).toBe(204);
@@ -118,6 +154,14 @@ describe('staleCache', () => {
   test.each([
     [{ 'cache-control': 'max-age=60, must-revalidate' }, 60_000],
     [{ 'cache-control': 'max-age=60, stale-if-error=30', age: '10' }, 80_000],
+    [
+      {
+        'cache-control': 'must-revalidate',
+        date: 'Sun, 06 Nov 1994 08:49:00 GMT',
+        expires: 'Sun, 06 Nov 1994 08:49:37 GMT',
+      },
+      37_000,
+    ],
     [{ 'cache-control': 'stale-if-error=86400' }, 3_600_000],
   ])('serves a response with %o for %i ms', async (headers, usableMs) => {
     const { clock, ask, askInOutage } = setUp();

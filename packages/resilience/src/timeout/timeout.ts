@@ -24,14 +24,14 @@ export class Timeout extends Policy {
   /** @internal */
   readonly coversBody: boolean;
   /** @internal */
-  readonly remedy: string | undefined;
+  readonly isAttemptTimeout: boolean;
   readonly #isCooperative: boolean;
 
-  constructor(options: TimeoutOptions, remedy?: string) {
+  constructor(options: TimeoutOptions, isAttemptTimeout = false) {
     const { after, body, mode, ...policyOptions } = withDefaults('timeout', options, TIMEOUT_DEFAULTS);
     super('timeout', policyOptions);
     this.afterMs = toPositiveDurationMs(after, 'after');
-    this.remedy = remedy;
+    this.isAttemptTimeout = isAttemptTimeout;
     this.coversBody = checkOneOf(body, 'body', [true, false]);
     this.#isCooperative = checkOneOf(mode, 'mode', ['abandoning', 'cooperative']) === 'cooperative';
   }
