@@ -180,3 +180,11 @@ test('a link that a tunnel masks is listed below the table, and in the JSON', ()
   );
   expect(JSON.parse(formatStatusJson([row])).members).toMatchObject([{ state: 'healthy', peersRelayed }]);
 });
+
+test('a member that reaches a majority, but not the leader, is named below the table', () => {
+  const follower = { ...partitionedFollower, peersReachable: ['m2', 'm3', 'm4'] };
+  const table = formatStatusTable(
+    [leader, follower].map((each) => toStatusRow(memberEntry(each.name, 1), each, voters(5))),
+  );
+  expect(table.split('\n').slice(3)).toEqual([expect.stringMatching(/^m5 cannot serve/)]);
+});
