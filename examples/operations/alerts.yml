@@ -108,7 +108,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no connection with peer {{ $labels.Remote }}"
       - alert: PolderLinkBroken
-        expr: polder_peer_relays{job="polder"} > 0
+        expr: max_over_time(polder_peer_relays{job="polder"}[2m]) > 0
         for: 5m
         labels: { severity: warning }
         annotations:

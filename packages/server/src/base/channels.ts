@@ -30,6 +30,8 @@ export const CHANNELS = {
   sqlite: 9,
 
   // The remaining numbers are reserved for the transport.
+  /** Filler before a hello, which only a link that carries full-size packets delivers. */
+  padding: 0xfa,
   /** The first frame on a connection to a relay (transport/tunnels). */
   tunnel: 0xfb,
   /** The first frame of a handshake through a tunnel. */

@@ -21,6 +21,7 @@ import {
   type Hello,
   MAX_HANDSHAKE_FRAME_BYTES,
   PREAMBLE_BYTES,
+  padHandshake,
   readPreambleVersion,
 } from './handshake.ts';
 import type { TransportLogger } from './logger.ts';
@@ -37,6 +38,8 @@ export interface ConnectionOptions {
   readonly isOutbound: boolean;
   /** Whether this side opened the connection through a tunnel. */
   readonly isRelayed?: boolean;
+  /** Whether the handshake must fail on a link that loses large packets. */
+  readonly isPadded?: boolean;
   readonly localHello: Omit<Hello, 'to'>;
   /** The admission data that this side sends in a frame right after its hello. */
   readonly greeting?: Uint8Array;
@@ -126,8 +129,9 @@ export class Connection {
   }
 
   #sendHello(to: number, includeGreeting: boolean): void {
-    const { socket, localHello, greeting = null, isRelayed } = this.#options;
-    socket.write(encodeHelloAndGreeting({ ...localHello, to }, includeGreeting ? greeting : null, isRelayed));
+    const { socket, localHello, greeting = null, isRelayed, isPadded } = this.#options;
+    const handshake = encodeHelloAndGreeting({ ...localHello, to }, includeGreeting ? greeting : null, isRelayed);
+    socket.write(isPadded === true ? padHandshake(handshake) : handshake);
   }
 
   #onError(error: Error): void {
@@ -184,6 +188,7 @@ export class Connection {
 
   #onHandshake(channel: number, payload: Uint8Array): void {
     const { isOutbound, counters, logger, to, accepts } = this.#options;
+    if (!isOutbound && channel === CHANNELS.padding) return;
     if (!isOutbound && channel === CHANNELS.tunnel) return this.#handOver(payload);
     try {
       if (isOutbound && channel === CHANNELS.rejection) {

@@ -37,7 +37,7 @@ export interface PeerOptions {
   /** Performs the handshake on a new outgoing connection. */
   readonly handshake: (
     socket: Socket,
-    options: ConnectionHandlers & Pick<ConnectionOptions, 'logger' | 'isRelayed' | 'onRejected'>,
+    options: ConnectionHandlers & Pick<ConnectionOptions, 'logger' | 'isRelayed' | 'isPadded' | 'onRejected'>,
   ) => Connection;
   /** Null if tunnels are turned off. */
   readonly tunnel: Omit<TunnelOptions, 'handshake'> | null;
@@ -305,7 +305,7 @@ export class Peer {
     this.#retryTimer = null;
     if (!this.#shouldStayConnected) return;
     assert(this.#outgoingConnection === null, 'one outgoing connection per peer');
-    if (this.#isLinkBroken || this.tunnel?.holdsDirectDial === true) {
+    if (this.#isLinkBroken) {
       this.#retryTimer = setTimeout(() => this.#dial(), MAX_BACKOFF_MS);
       return;
     }
@@ -331,7 +331,8 @@ export class Peer {
     };
     const socket = connect(address);
     this.#lastDialAtMs = performance.now();
-    this.#outgoingConnection = handshake(socket, { ...handlers, logger: this.#rateLimitedLogger });
+    const isPadded = this.tunnel?.isDirectLinkSuspect ?? false;
+    this.#outgoingConnection = handshake(socket, { ...handlers, isPadded, logger: this.#rateLimitedLogger });
     // Start the timeout after the DNS lookup, which may be slow.
     socket.once('connectionAttempt', () => {
       const timer = setTimeout(() => {

@@ -16,8 +16,8 @@ export interface RouteDiscoveryOptions {
 
 export class RouteDiscovery {
   readonly #options: RouteDiscoveryOptions;
-  /** The ids of the requests that were forwarded, oldest first. */
-  readonly #forwardedIds = new Set<number>();
+  /** For each request that was forwarded, oldest first, the length of its shortest path. */
+  readonly #forwardedLengths = new Map<number, number>();
   #timer: NodeJS.Timeout | undefined;
   #isRunning = false;
 
@@ -66,7 +66,7 @@ export class RouteDiscovery {
     if (origin === undefined) return;
     // Every copy offers a route of its own.
     if (silentPeers.includes(member)) origin.tunnel?.onRouteRequest(id, path.slice(1).reverse());
-    if (!sender.isNeighbour || path.length > MAX_RELAYS || !this.#remember(id)) return;
+    if (!sender.isNeighbour || path.length > MAX_RELAYS || !this.#remember(id, path.length)) return;
     this.#send({ ...request, path: [...path, member] }, (peer) => peer.isNeighbour && !path.includes(peer.id));
   }
 
@@ -99,12 +99,12 @@ export class RouteDiscovery {
     for (const peer of this.#options.getConfiguredPeers()) if (isRecipient(peer)) peer.writeKeepAlive(frame);
   }
 
-  /** Returns false if the id is already known. */
-  #remember(id: number): boolean {
-    if (this.#forwardedIds.has(id)) return false;
-    this.#forwardedIds.add(id);
-    const [oldest = id] = this.#forwardedIds;
-    if (this.#forwardedIds.size > MAX_REMEMBERED_REQUESTS) this.#forwardedIds.delete(oldest);
+  /** Returns false if the request has already come by a path that was no longer. */
+  #remember(id: number, length: number): boolean {
+    if (length >= (this.#forwardedLengths.get(id) ?? Infinity)) return false;
+    this.#forwardedLengths.set(id, length);
+    const [oldest = id] = this.#forwardedLengths.keys();
+    if (this.#forwardedLengths.size > MAX_REMEMBERED_REQUESTS) this.#forwardedLengths.delete(oldest);
     return true;
   }
 }

@@ -54,22 +54,8 @@ test('a member that has missed its own keep-alives ignores requests for a moment
   expect(attempts).toEqual(['3']);
 });
 
-test('a link that keeps relapsing is tried less and less often, unless its tunnel fails', () => {
-  const { tunnel, request } = setUp();
-  const measureHoldSeconds = () => {
-    request([3]);
-    let seconds = 0;
-    for (; tunnel.holdsDirectDial; seconds++) vi.advanceTimersByTime(1_000);
-    tunnel.onDirectConnection();
-    vi.advanceTimersByTime(1_500);
-    return seconds;
-  };
-  expect(Array.from({ length: 8 }, measureHoldSeconds)).toEqual([0, 2, 4, 8, 16, 32, 64, 64]);
-  request([3]);
-  vi.advanceTimersByTime(1_500);
-  request([]);
-  expect(tunnel.holdsDirectDial).toBe(false);
-  tunnel.onDirectConnection();
-  vi.advanceTimersByTime(10_000);
-  expect(measureHoldSeconds()).toBe(0);
+test('the shortest route of a request is dialled, even if it is not the first', () => {
+  const { attempts, request } = setUp();
+  request([3, 4, 5], [4, 5], [3, 5]);
+  expect(attempts).toEqual(['4,5']);
 });

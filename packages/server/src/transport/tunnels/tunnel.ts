@@ -9,10 +9,10 @@ const QUIET_PERIODS = 0.4;
 const OVERDUE_PERIODS = 1.25;
 /** An attempt gets a period for each relay, and one more for each failure before it, up to this many. */
 const MAX_EXTRA_PERIODS = 4;
-/** A direct connection that breaks again within this time has relapsed. */
-const RELAPSE_PERIODS = 10;
-const MIN_HOLD_PERIODS = 2;
-const MAX_HOLD_PERIODS = 64;
+/** A direct dial gets at most one head start in this time. */
+const HEAD_START_INTERVAL_PERIODS = 10;
+/** How long a route with several relays waits for a shorter one. */
+const SHORTER_ROUTE_PERIODS = 0.1;
 
 export interface TunnelOptions {
   readonly periodMs: number;
@@ -38,6 +38,8 @@ export class Tunnel {
   readonly #options: TunnelOptions;
   readonly #owner: TunnelOwner;
   #current: { readonly relays: readonly number[]; readonly connection: Connection } | null = null;
+  /** The shortest route offered so far, until it is dialled. */
+  #candidate: { readonly relays: readonly number[]; readonly timer: NodeJS.Timeout } | null = null;
   /** The stream of the attempt in progress. */
   #attempt: Socket | null = null;
   #consecutiveFailures = 0;
@@ -49,9 +51,7 @@ export class Tunnel {
   #keepAliveAtMs = -Infinity;
   #quietUntilMs = -Infinity;
   #redialledAtMs = -Infinity;
-  #linkBackAtMs = -Infinity;
-  #holdPeriods = 0;
-  #holdUntilMs = -Infinity;
+  #requestedAtMs = -Infinity;
 
   constructor(options: TunnelOptions, owner: TunnelOwner) {
     this.#options = options;
@@ -66,9 +66,12 @@ export class Tunnel {
     return this.#current?.relays ?? [];
   }
 
-  /** Whether direct dialling must wait, because the link has relapsed and the tunnel works. */
-  get holdsDirectDial(): boolean {
-    return this.#current !== null && performance.now() < this.#holdUntilMs;
+  /**
+   * Whether a direct connection must prove that it carries large packets, because the last one failed. A peer that holds
+   * a tunnel, or asks for one, understands the padding (T6).
+   */
+  get isDirectLinkSuspect(): boolean {
+    return this.#current !== null || performance.now() - this.#requestedAtMs < this.#options.periodMs;
   }
 
   /** Called when this member begins to dial the peer, and each time its keep-alive is due. */
@@ -81,11 +84,11 @@ export class Tunnel {
   onRouteRequest(requestId: number, relays: readonly number[]): void {
     // The peer's silence is this member's own fault if its keep-alives were late (T1).
     if (this.#isKeepAliveLate() || performance.now() < this.#quietUntilMs) return;
-    this.#holdUntilMs = -Infinity;
+    this.#requestedAtMs = performance.now();
     if (this.#redialFirst(relays.length === 0) || relays.length === 0 || this.#attempt !== null) return;
     if (this.#skippedRequestId !== null && this.#skippedRequestId !== requestId) this.#failedRoutes.clear();
     this.#skippedRequestId = this.#failedRoutes.has(relays.join()) ? requestId : null;
-    if (this.#skippedRequestId === null) this.#dial(relays);
+    if (this.#skippedRequestId === null) this.#offer(relays);
   }
 
   /** A rejection proves that the link works, at least until the next attempt is due (T1). */
@@ -98,12 +101,12 @@ export class Tunnel {
     this.#onConnected();
     if (this.#reportedRoute === null) return;
     this.#reportedRoute = null;
-    this.#linkBackAtMs = performance.now();
     this.#options.onRouteChange(null);
   }
 
   /** Ends the tunnel without `onLost`. Frames that were already written are still sent. */
   close(): void {
+    this.#dropCandidate();
     this.#attempt?.destroy();
     this.#attempt = null;
     this.connection?.flush();
@@ -118,7 +121,8 @@ export class Tunnel {
   #redialFirst(isFromPeer: boolean): boolean {
     const nowMs = performance.now();
     const { periodMs } = this.#options;
-    if (this.#reportedRoute !== null || nowMs - this.#redialledAtMs < RELAPSE_PERIODS * periodMs) return false;
+    if (this.#reportedRoute !== null || nowMs - this.#redialledAtMs < HEAD_START_INTERVAL_PERIODS * periodMs)
+      return false;
     if (!this.#owner.redial(QUIET_PERIODS * periodMs, isFromPeer)) return false;
     this.#redialledAtMs = nowMs;
     this.#beQuiet();
@@ -137,6 +141,22 @@ export class Tunnel {
     this.#beQuiet();
     this.#consecutiveFailures = 0;
     this.#failedRoutes.clear();
+  }
+
+  #offer(relays: readonly number[]): void {
+    if (relays.length >= (this.#candidate?.relays.length ?? Infinity)) return;
+    this.#dropCandidate();
+    if (relays.length === 1) return this.#dial(relays);
+    const dial = (): void => {
+      this.#candidate = null;
+      this.#dial(relays);
+    };
+    this.#candidate = { relays, timer: setTimeout(dial, SHORTER_ROUTE_PERIODS * this.#options.periodMs) };
+  }
+
+  #dropCandidate(): void {
+    clearTimeout(this.#candidate?.timer);
+    this.#candidate = null;
   }
 
   /** Any earlier connection stays until the new one is open, so a false alarm loses nothing. */
@@ -173,17 +193,8 @@ export class Tunnel {
     this.close();
     this.#current = { relays, connection };
     this.#onConnected();
-    if (this.#reportedRoute === null) this.#holdIfRelapsed();
     if (this.#reportedRoute !== relays.join()) this.#options.onRouteChange(relays);
     this.#reportedRoute = relays.join();
     this.#owner.onOpen();
-  }
-
-  #holdIfRelapsed(): void {
-    const nowMs = performance.now();
-    const { periodMs } = this.#options;
-    const hasRelapsed = nowMs - this.#linkBackAtMs < RELAPSE_PERIODS * periodMs;
-    this.#holdPeriods = hasRelapsed ? Math.min(MAX_HOLD_PERIODS, Math.max(MIN_HOLD_PERIODS, 2 * this.#holdPeriods)) : 0;
-    this.#holdUntilMs = nowMs + this.#holdPeriods * periodMs;
   }
 }

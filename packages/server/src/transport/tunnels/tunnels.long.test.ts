@@ -98,6 +98,31 @@ test('another relay takes over from one that stops', async () => {
   await expect.poll(() => relays(1, 2), PATIENT).toEqual([relay === 3 ? 4 : 3]);
 });
 
+test('a direct connection replaces a tunnel only after it has carried more than a jumbo frame', async () => {
+  const { member, relays } = await startMembers(3);
+  let bytesBeforeResponse = 0;
+  const proxy = createServer((near) => {
+    const far = connect(member(2).transport.port, HOST);
+    for (const socket of [near, far]) socket.on('error', () => {});
+    onTestFinished(() => void [near, far].map((socket) => socket.destroy()));
+    far.once('data', () => (bytesBeforeResponse = near.bytesRead));
+    near.pipe(far).pipe(near);
+  }).listen(0, HOST);
+  onTestFinished(() => void proxy.close());
+  await once(proxy, 'listening');
+  const { transport, warnings } = member(1);
+  const { port } = proxy.address() as { port: number };
+  transport.setLinkBroken(2, true);
+  await expect.poll(() => relays(1, 2), PATIENT).toEqual([3]);
+  transport.setPeers([
+    { id: 2, host: HOST, port },
+    { id: 3, host: HOST, port: member(3).transport.port },
+  ]);
+  transport.setLinkBroken(2, false);
+  await expect.poll(() => warnings.at(-1), PATIENT).toEqual({ code: 'LinkBack', about: 'm2' });
+  expect(bytesBeforeResponse).toBeGreaterThan(9_000);
+});
+
 test('a member without tunnels is neither a relay nor an end', async () => {
   const { member, setBroken, relays } = await startMembers(4, { withoutTunnels: [3] });
   setBroken(1, 3);
