@@ -144,6 +144,7 @@ test('/polder/status reports the member’s state and the cluster’s members', 
     whyCorrupt: null,
     rulesVersion: 0,
     peersReachable: [],
+    peersRelayed: [],
     faults: ['all: block'],
     pid: process.pid,
     members: [
