@@ -8,7 +8,7 @@ import {
   retry,
   type TimerHandle,
 } from '@polder/resilience';
-import { isTimeout, scheduleInSteps, watchBody } from '@polder/resilience/internal';
+import { isSafeMethod, isTimeout, scheduleInSteps, watchBody } from '@polder/resilience/internal';
 import { argumentTypeError, ClientError, misuseError, redactAddress } from '../support/error.ts';
 import type { BackendCall, CallResult } from './backend-call.ts';
 import { type Backends, parseBackendUrl, startCall } from './backends.ts';
@@ -27,7 +27,6 @@ export interface FetchOptions {
   readonly budget: RetryBudget;
 }
 
-const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
 /** Too Early and Too Many Requests: the backend rejected the request without processing it. */
 const NOT_PROCESSED_STATUSES = new Set([425, 429]);
 /** The backoff is short, because each attempt goes to another backend. */
@@ -57,7 +56,7 @@ export class BalancedCall {
     const url = input instanceof Request ? input.url : String(input);
     this.#protocol = URL.parse(url)?.protocol ?? null;
     this.#url = new URL(url, 'http://backend');
-    this.#isIdempotent = init.idempotent ?? SAFE_METHODS.has(this.#arguments.method.toUpperCase());
+    this.#isIdempotent = init.idempotent ?? isSafeMethod(this.#arguments.method);
   }
 
   async run(): Promise<Response> {
