@@ -153,19 +153,19 @@ export function formatStatusTable(rows: readonly StatusRow[]): string {
       (peer) => `the link from ${name} to ${peer.name} is broken: relayed through ${peer.relays.join(' and ')}`,
     ),
   );
-  const leaders = rows.filter(({ role, state }) => role === 'leader' && state === 'healthy').map(({ name }) => name);
-  const leaderless = rows
-    .filter(
-      ({ name, state, peersReachable }) =>
-        state === 'healthy' &&
-        leaders.length === 1 &&
-        ![name, ...peersReachable].some((each) => leaders.includes(each)),
-    )
-    .map(
-      ({ name }) =>
-        `${name} cannot serve: it has no link and no tunnel to the leader. Check the network, the versions and --tunnels`,
-    );
+  const leaderless = findCutOffFromLeader(rows).map(
+    ({ name }) =>
+      `${name} cannot serve: it has no link and no tunnel to the leader. Check the network, the versions and --tunnels`,
+  );
   return [table, ...[...alarms, ...brokenLinks, ...leaderless].map((line) => escapeSingleLine(line))].join('\n');
+}
+
+/** Returns the healthy members that do not reach the leader, or none unless exactly one member leads. */
+function findCutOffFromLeader(rows: readonly StatusRow[]): StatusRow[] {
+  const healthy = rows.filter(({ state }) => state === 'healthy');
+  const [leader, rival] = healthy.filter(({ role }) => role === 'leader');
+  if (leader === undefined || rival !== undefined) return [];
+  return healthy.filter(({ name, peersReachable }) => name !== leader.name && !peersReachable.includes(leader.name));
 }
 
 /** Returns the state to show in the table. The names in the JSON are a public API and must not change. */
