@@ -89,7 +89,7 @@ export class RouteDiscovery {
         silentPeers: silentPeers.map(({ id }) => id),
         path: [member],
       };
-      // A silent peer may still hear this member, and then learns that its own tunnel is dead.
+      // A silent peer may still hear this member, and then learns that its own connection may be dead.
       this.#send(request, (peer) => peer.isNeighbour || peer.isSilent);
     });
   }
