@@ -1,7 +1,7 @@
 import { withDefaults } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
 import { bufferResponse, isUnreadResponse, listVaryingHeaders } from '../base/response.ts';
-import type { Call, RequestIdentity, Work } from '../pipeline/call.ts';
+import { type Call, markAsShared, type RequestIdentity, type Work } from '../pipeline/call.ts';
 import { type Context, FailedResponse } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
@@ -61,7 +61,6 @@ export class Coalesce extends Policy<never, 'key'> {
     const { key, request } = call.options ?? {};
     const runAlone = async (): Promise<Outcome<unknown>> =>
       (await inner.run(work, call.innerOptions(context, context.signal), false)) as Outcome<unknown>;
-    call.hasJoinedFlight = false;
     if (key === undefined) return runAlone();
     if (request?.variant === null) {
       const outcome = await runAlone();
@@ -79,8 +78,7 @@ export class Coalesce extends Policy<never, 'key'> {
     call.reporter.coalesced(key);
     const outcome = (await flight.outcomeFactory)();
     if (outcome.ok && variesBetween(outcome.value, flight.request, request)) return runAlone();
-    call.hasJoinedFlight = true;
-    return outcome;
+    return markAsShared({ ...outcome });
   }
 
   /** Starts a flight. It has its own signal, because the first caller may abort while others still wait. */

@@ -17,6 +17,15 @@ import { REJECTED, type Waiter } from './stage.ts';
 
 export type Work<T> = (context: Context) => T | PromiseLike<T>;
 
+/** Outcomes that `coalesce` took from another call. The mark is kept here, because outcomes are public. */
+const sharedOutcomes = new WeakSet<Outcome<unknown>>();
+
+/** Marks an outcome as that of another call, for every policy further out. */
+export function markAsShared(outcome: Outcome<unknown>): Outcome<unknown> {
+  sharedOutcomes.add(outcome);
+  return outcome;
+}
+
 /** Options for one call. */
 export interface RunOptions {
   /**
@@ -267,6 +276,7 @@ export class Call {
 
   /** Copies the outcome of a branch into this call. */
   #adoptOutcome(outcome: Outcome<unknown>): void {
+    this.hasJoinedFlight = sharedOutcomes.has(outcome);
     if (!outcome.ok) {
       this.fail(outcome.error);
       return;
@@ -277,6 +287,10 @@ export class Call {
   }
 
   outcome(): Outcome<unknown> {
+    return this.hasJoinedFlight ? markAsShared(this.#createOutcome()) : this.#createOutcome();
+  }
+
+  #createOutcome(): Outcome<unknown> {
     if (!this.ok) return { ok: false, error: this.error };
     const { value, degraded, gaveUp } = this;
     const success = degraded === undefined ? ({ ok: true, value } as const) : ({ ok: true, value, degraded } as const);

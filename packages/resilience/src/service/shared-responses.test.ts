@@ -1,6 +1,6 @@
 /** Which requests of a service may get a response that `staleCache` or `coalesce` obtained for another. */
 import { describe, expect, test } from 'vitest';
-import { type AnyPolicy, coalesce, type Runtime, type ServiceInit, service, staleCache } from '../index.ts';
+import { type AnyPolicy, coalesce, hedge, type Runtime, type ServiceInit, service, staleCache } from '../index.ts';
 import {
   Deferred,
   genericError,
@@ -94,8 +94,11 @@ test('a read that begins after a change does not join one from before it', async
   expect([await olderRead, await newerRead, await askInOutage()]).toEqual(['200 old', '200 new', '200 new']);
 });
 
-test('a shared response does not overwrite that of a call which began after it was requested', async () => {
-  const { ask, askInOutage } = setUp(staleCache, coalesce);
+test.each<[string, CreatePolicy[]]>([
+  ['directly', []],
+  ['through a hedge', [({ runtime }) => hedge({ after: 1_000, idempotent: true, runtime })]],
+])('a response that is shared %s does not overwrite that of a call which began after it', async (_, between) => {
+  const { ask, askInOutage } = setUp(staleCache, ...between, coalesce);
   const late = new Deferred<Response>();
   const reads = [ask(late.promise)];
   await ask(ok('new'), { headers: { 'if-none-match': '"0"' } });
