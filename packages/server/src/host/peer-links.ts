@@ -1,6 +1,6 @@
 /** A member's connections to its admitted peers, multiplexed into channels. */
 import { assert, type DriverStatus, type Network, protocolOf } from '@polder/core';
-import { DEFAULT_TIMING } from '@polder/core/internal';
+import { getElectionTimeoutMs } from '../base/timing.ts';
 import { MemberEventLog } from '../causality/member-event-log.ts';
 import { PLAIN_TCP, tlsSockets } from '../transport/peer-sockets.ts';
 import { PeerTransport } from '../transport/peer-transport.ts';
@@ -41,10 +41,9 @@ export class PeerLinks {
       this.eventLog?.received(from, channel, frame);
       this.#channels.get(channel)?.(from, directoryId, frame);
     };
-    const nameOf = (id: number): string => clusterMembers.byId(id)?.name ?? `member ${id}`;
-    this.#nameOf = nameOf;
+    this.#nameOf = (id) => clusterMembers.byId(id)?.name ?? `member ${id}`;
     if (network === undefined && self.peerPort !== undefined) {
-      const electionTimeoutMs = (options.timing?.electionTimeoutUs ?? DEFAULT_TIMING.electionTimeoutUs) / 1_000;
+      const electionTimeoutMs = getElectionTimeoutMs(options.timing);
       this.tcp = new PeerTransport({
         directory,
         admission,
@@ -59,7 +58,7 @@ export class PeerLinks {
         about: withDefaultAddresses(self),
         joins: () => clusterMembers.isJoiner,
         peers: clusterMembers.peers(),
-        tunnels: options.tunnels === false ? undefined : { electionTimeoutMs, nameOf },
+        tunnels: options.tunnels === false ? undefined : { electionTimeoutMs, nameOf: this.#nameOf },
         directoryOf: (id) => clusterMembers.byId(id)?.directory ?? 0,
         logger,
       });
@@ -68,7 +67,14 @@ export class PeerLinks {
     this.transport = admission.wrapTransport(this.tcp ?? localTransport ?? NO_PEERS);
     if (eventLog !== undefined) {
       const protocol = protocolOf(options.consensus);
-      this.eventLog = new MemberEventLog({ ...eventLog, member: self.name, protocol, nameOf, status, logger });
+      this.eventLog = new MemberEventLog({
+        ...eventLog,
+        member: self.name,
+        protocol,
+        nameOf: this.#nameOf,
+        status,
+        logger,
+      });
     }
     this.#sender = this.eventLog?.wrapLinks(this.transport) ?? this.transport;
   }

@@ -11,8 +11,8 @@
  */
 import { type DriverStatus, type RaftTiming, votingSets } from '@polder/core';
 import { type Cancel, type Clock } from '../base/clock.ts';
+import { getElectionTimeoutMs } from '../base/timing.ts';
 
-const ELECTION_TIMEOUT_US = 1_000_000;
 const PROPOSAL_TIMEOUT_US = 5_000_000;
 /**
  * The member counts as cut off after this many election timeouts without a leader. An election normally begins after
@@ -55,9 +55,9 @@ export class QuorumMonitor {
   #stopPolling: Cancel | null = null;
 
   constructor(options: QuorumMonitorOptions) {
-    const { electionTimeoutUs = ELECTION_TIMEOUT_US, proposalTimeoutUs = PROPOSAL_TIMEOUT_US } = options.timing;
+    const { proposalTimeoutUs = PROPOSAL_TIMEOUT_US } = options.timing;
     this.#options = options;
-    this.#electionTimeoutMs = electionTimeoutUs / 1_000;
+    this.#electionTimeoutMs = getElectionTimeoutMs(options.timing);
     this.#pollIntervalMs = this.#electionTimeoutMs / POLLS_PER_TIMEOUT;
     this.#pollDelayMs = this.#pollIntervalMs;
     this.#gracePeriodMs = proposalTimeoutUs / 1_000;

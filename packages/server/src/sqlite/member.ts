@@ -1,9 +1,9 @@
 /** Gives the components of a replicated database access to the host: the object that runs this cluster member. */
 import { type Network, PolderError } from '@polder/core';
-import { DEFAULT_TIMING } from '@polder/core/internal';
 import { CHANNELS } from '../base/channels.ts';
 import { type Clock } from '../base/clock.ts';
 import { stoppingError } from '../base/errors.ts';
+import { getElectionTimeoutMs } from '../base/timing.ts';
 import { sleep, Waiters } from '../base/waiting.ts';
 import type { HostedOnDisk } from '../embed/state-machine/disk/replicated-on-disk.ts';
 import type { CallOptions } from '../host/calls.ts';
@@ -39,7 +39,7 @@ export class SqliteMember implements WritingMember {
     this.id = self.id;
     this.clock = clock;
     this.logger = logger;
-    this.electionTimeoutMs = (timing?.electionTimeoutUs ?? DEFAULT_TIMING.electionTimeoutUs) / 1_000;
+    this.electionTimeoutMs = getElectionTimeoutMs(timing);
     this.waiters = new Waiters(clock);
     host.internalEvents.on('applied', () => this.waiters.notify());
   }

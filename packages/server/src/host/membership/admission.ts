@@ -8,6 +8,7 @@
  *   the oldest state-machine version.
  * - The peer does neither in time. It predates the first release, and is rejected.
  */
+
 import { randomInt } from 'node:crypto';
 import {
   areDifferentClusters,
@@ -29,6 +30,7 @@ import {
 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
 import { type Clock } from '../../base/clock.ts';
+import { getElectionTimeoutMs } from '../../base/timing.ts';
 import type { FileDisk } from '../../storage/disk/file-disk.ts';
 import { areKindsCompatible, describeStateKind, type StateKind } from '../../storage/disk/state-kind.ts';
 import { NO_BACKUP } from '../../storage/restore/backup-id.ts';
@@ -413,8 +415,7 @@ export class Admission implements RulesPeers {
       return true;
     }
     const isInGracePeriod =
-      this.#options.clock.nowMs() <
-      this.#startedAtMs + (GRACE_ELECTION_TIMEOUTS * (timing?.electionTimeoutUs ?? 1e6)) / 1_000;
+      this.#options.clock.nowMs() < this.#startedAtMs + GRACE_ELECTION_TIMEOUTS * getElectionTimeoutMs(timing);
     return others.some(
       ({ id }) => this.#isStillLoading(id) || (isInGracePeriod && this.#getPeer(id).greeting === null),
     );

@@ -6,6 +6,7 @@ import { type Network, PolderError } from '@polder/core';
 import type { KvRequest, KvResult, LeaseGrantRequest, LeaseId, Lessor } from '@polder/core/kv';
 import { CHANNELS } from '../../base/channels.ts';
 import { abortError, noQuorumError, OperationError, timeoutError } from '../../base/errors.ts';
+import { getElectionTimeoutMs } from '../../base/timing.ts';
 import { raceDeadline, sleep } from '../../base/waiting.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { Host } from '../../host/host.ts';
@@ -53,8 +54,7 @@ export class LeaseKeeper {
    * timeouts, because a shorter lease could expire during an election.
    */
   buildGrantRequest(id: LeaseId, ttlSeconds: number): LeaseGrantRequest {
-    const { electionTimeoutUs = 1_000_000 } = this.#host.options.timing ?? {};
-    const minSeconds = Math.ceil((1.5 * electionTimeoutUs) / 1_000_000);
+    const minSeconds = Math.ceil((1.5 * getElectionTimeoutMs(this.#host.options.timing)) / 1_000);
     return { type: 'leaseGrant', id: id === 0n ? newLeaseId() : id, ttlSeconds: Math.max(minSeconds, ttlSeconds) };
   }
 

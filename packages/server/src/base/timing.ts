@@ -1,0 +1,6 @@
+import { DEFAULT_TIMING } from '@polder/core/internal';
+
+/** Returns the election timeout that a member's `timing` option sets, or else the default. */
+export function getElectionTimeoutMs(timing: { readonly electionTimeoutUs?: number } | undefined): number {
+  return (timing?.electionTimeoutUs ?? DEFAULT_TIMING.electionTimeoutUs) / 1_000;
+}
