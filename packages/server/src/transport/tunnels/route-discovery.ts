@@ -11,6 +11,7 @@ export interface RouteDiscoveryOptions {
   readonly member: number;
   readonly periodMs: number;
   readonly getConfiguredPeers: () => readonly Peer[];
+  readonly findConfiguredPeer: (id: number) => Peer | undefined;
   readonly random: () => number;
 }
 
@@ -57,12 +58,12 @@ export class RouteDiscovery {
   }
 
   #onRequest(sender: Peer, payload: Uint8Array): void {
-    const { member, getConfiguredPeers } = this.#options;
+    const { member, findConfiguredPeer } = this.#options;
     const request = decodeRouteRequest(payload);
     if (request === null || !sender.isConfigured || request.path.at(-1) !== sender.id) return;
     const { id, silentPeers, path } = request;
     if (path.includes(member)) return;
-    const origin = getConfiguredPeers().find((peer) => peer.id === path[0]);
+    const origin = findConfiguredPeer(path[0] ?? member);
     if (origin === undefined) return;
     // Every copy offers a route of its own.
     if (silentPeers.includes(member)) origin.tunnel?.onRouteRequest(id, path.slice(1).reverse());

@@ -35,7 +35,13 @@ export class Tunnels {
     this.#logger = logger;
     const getConfiguredPeers = (): Peer[] => [...peers.values()].filter(({ isConfigured }) => isConfigured);
     const findConfiguredPeer = (id: number): Peer | undefined => getConfiguredPeers().find((peer) => peer.id === id);
-    this.discovery = new RouteDiscovery({ member, periodMs: this.#periodMs, getConfiguredPeers, random });
+    this.discovery = new RouteDiscovery({
+      member,
+      periodMs: this.#periodMs,
+      getConfiguredPeers,
+      findConfiguredPeer,
+      random,
+    });
     this.relay = new Relay({ cluster, member, sockets, findConfiguredPeer });
   }
 
