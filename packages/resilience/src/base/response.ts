@@ -138,15 +138,6 @@ function readRetryAfter(subject: unknown, platform: Pick<Platform, 'unixMs'>): n
   return sentAtMs === undefined ? undefined : Math.max(0, retryAtMs - sentAtMs);
 }
 
-/** Returns the names in a response's `Vary`, in lower case. */
-export function listVaryingHeaders(response: unknown): string[] {
-  return (
-    getHeader(getProperty(response, 'headers'), 'vary')
-      ?.toLowerCase()
-      .match(/[^\s,]+/g) ?? []
-  );
-}
-
 export function getHeader(headers: unknown, name: string): string | undefined {
   if (typeof headers !== 'object' || headers === null) return undefined;
   const { get } = headers as { get?: unknown };

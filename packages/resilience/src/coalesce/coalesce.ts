@@ -1,6 +1,7 @@
 import { withDefaults } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
-import { bufferResponse, isUnreadResponse, listVaryingHeaders } from '../base/response.ts';
+import { bufferResponse, isUnreadResponse } from '../base/response.ts';
+import { listSelectingHeaders, matchesSelectingHeaders } from '../base/vary.ts';
 import { type Call, markAsShared, type RequestIdentity, type Work } from '../pipeline/call.ts';
 import { type Context, FailedResponse } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
@@ -77,7 +78,9 @@ export class Coalesce extends Policy<never, 'key'> {
     this.#joinedCount++;
     call.reporter.coalesced(key);
     const outcome = (await flight.outcomeFactory)();
-    if (outcome.ok && variesBetween(outcome.value, flight.request, request)) return runAlone();
+    const mayVary = outcome.ok && request !== undefined;
+    if (mayVary && !matchesSelectingHeaders(listSelectingHeaders(outcome.value, flight.request), request))
+      return runAlone();
     return markAsShared({ ...outcome });
   }
 
@@ -124,17 +127,9 @@ const CONDITION_HEADERS = [
 
 /** Requests with one key share a flight only if this is equal too. */
 function distinguish(request: RequestIdentity | undefined): string {
-  return JSON.stringify([request?.variant ?? '', ...CONDITION_HEADERS.map((name) => request?.getHeader(name) ?? '')]);
-}
-
-/** Whether the response's `Vary` says that the second request might have got another one. */
-function variesBetween(
-  response: unknown,
-  first: RequestIdentity | undefined,
-  second: RequestIdentity | undefined,
-): boolean {
-  if (first === undefined || second === undefined) return false;
-  return listVaryingHeaders(response).some((name) => name === '*' || first.getHeader(name) !== second.getHeader(name));
+  if (request === undefined) return '';
+  const parts = [request.variant ?? '', ...CONDITION_HEADERS.map((name) => request.getHeader(name) ?? '')];
+  return parts.every((part) => part === '') ? '' : JSON.stringify(parts);
 }
 
 /**

@@ -1,6 +1,7 @@
 /** What HTTP lets a private cache keep, and serve after an error: RFC 9111, and `stale-if-error` of RFC 5861. */
-import { getHeader, listVaryingHeaders, parseHttpDate } from '../base/response.ts';
+import { getHeader, parseHttpDate } from '../base/response.ts';
 import { getHttpStatus } from '../base/service-error.ts';
+import { listSelectingHeaders, type SelectingHeaders } from '../base/vary.ts';
 import type { RequestIdentity } from '../pipeline/call.ts';
 
 /** Statuses that deny the caller the resource, or say that it is gone. */
@@ -12,8 +13,7 @@ const REPRESENTING_STATUSES = new Set([200, 203, 204, 300, 301, 308]);
 export interface UseLimits {
   /** How long after it was stored the result may replace a failure. */
   readonly usableForMs: number;
-  /** The request headers that the response's `Vary` names, with their values. */
-  readonly varyingHeaders: readonly (readonly [name: string, value: string | undefined])[];
+  readonly selectingHeaders: SelectingHeaders;
   /** The response's ETag, or else its Last-Modified. */
   readonly validator: string | undefined;
 }
@@ -26,7 +26,7 @@ export type CacheAction =
   | { readonly type: 'discard' }
   | { readonly type: 'none' };
 
-const NO_LIMITS: UseLimits = { usableForMs: Infinity, varyingHeaders: [], validator: undefined };
+const NO_LIMITS: UseLimits = { usableForMs: Infinity, selectingHeaders: [], validator: undefined };
 
 export function isRevoking(status: number | undefined): boolean {
   return status !== undefined && REVOKING_STATUSES.has(status);
@@ -40,17 +40,11 @@ export function decideCacheAction(value: unknown, request: RequestIdentity | und
   const validator = getHeader(headers, 'etag') ?? getHeader(headers, 'last-modified');
   if (status === 304) return { type: 'confirm', validator };
   if (!REPRESENTING_STATUSES.has(status)) return { type: 'none' };
-  const varyingNames = listVaryingHeaders(value);
+  const selectingHeaders = listSelectingHeaders(value, request);
   const usableForMs = getUsableForMs(headers);
   const isForbidden = parseCacheControl(request?.getHeader('cache-control')).has('no-store');
-  if (isForbidden || usableForMs <= 0 || varyingNames.includes('*')) return { type: 'discard' };
-  const varyingHeaders = varyingNames.map((name) => [name, request?.getHeader(name)] as const);
-  return { type: 'store', limits: { usableForMs, varyingHeaders, validator } };
-}
-
-/** Whether a stored result was selected by the same header values as this request has (RFC 9111, 4.1). */
-export function matchesVary({ varyingHeaders }: UseLimits, request: RequestIdentity | undefined): boolean {
-  return varyingHeaders.every(([name, value]) => request?.getHeader(name) === value);
+  if (isForbidden || usableForMs <= 0 || selectingHeaders === null) return { type: 'discard' };
+  return { type: 'store', limits: { usableForMs, selectingHeaders, validator } };
 }
 
 /** Without a directive, the cache's own `maxAge` decides, as the configuration that RFC 9111, 4.2.4 allows for. */

@@ -3,10 +3,11 @@ import { checkInteger, checkSyncCallback, type Duration, toPositiveDurationMs, w
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
 import { bufferResponse, isUnreadResponse, releaseResponse } from '../base/response.ts';
 import { getErrorStatus, getHttpStatus } from '../base/service-error.ts';
+import { matchesSelectingHeaders } from '../base/vary.ts';
 import type { Call, RequestIdentity } from '../pipeline/call.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import { ADMITTED, type EnterResult, type LeaveResult, PENDING, PROPAGATE, SlowPathStage } from '../pipeline/stage.ts';
-import { decideCacheAction, isRevoking, matchesVary } from './http-caching.ts';
+import { decideCacheAction, isRevoking } from './http-caching.ts';
 import { ResultStore, type StoredResult, type Ticket } from './result-store.ts';
 
 export interface StaleCacheOptions extends PolicyOptions {
@@ -56,7 +57,7 @@ export class StaleCache extends Policy<never, 'key'> {
   /** @internal Returns the stored result, if it may stand for this request now. */
   find({ ticket, variant, request }: CachedCall): StoredResult | undefined {
     const result = this.results.get(ticket, variant);
-    if (result === undefined || !matchesVary(result.limits, request)) return undefined;
+    if (result === undefined || !matchesSelectingHeaders(result.limits.selectingHeaders, request)) return undefined;
     const ageMs = this.runtime.now() - result.storedMs;
     return ageMs <= Math.min(this.#maxAgeMs, result.limits.usableForMs) ? result : undefined;
   }
