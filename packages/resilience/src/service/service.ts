@@ -18,7 +18,7 @@ import { Pipeline } from '../pipeline/pipeline.ts';
 import type { AnyPolicy, RequiredOptionsOf, RunOptionName, RunOptionsArgs, SubstituteOf } from '../pipeline/policy.ts';
 import { retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { Timeout, timeout } from '../timeout/timeout.ts';
+import { AttemptTimeout, timeout } from '../timeout/timeout.ts';
 import { copyFetchArguments } from './fetch-arguments.ts';
 import { identifyRequest } from './request-identity.ts';
 
@@ -198,7 +198,7 @@ function buildPolicies(options: ServiceOptions<readonly AnyPolicy[]>): readonly 
     limit,
     attemptTimeoutMs === null
       ? null
-      : new Timeout({ ...runtimeOption, name: 'attempt', after: attemptTimeoutMs, body: false }, true),
+      : new AttemptTimeout({ ...runtimeOption, name: 'attempt', after: attemptTimeoutMs, body: false }),
   ];
   return orderedPolicies.filter((policy) => policy !== null) as unknown as readonly [AnyPolicy, ...AnyPolicy[]];
 }

@@ -23,15 +23,12 @@ export class Timeout extends Policy {
   readonly afterMs: number;
   /** @internal */
   readonly coversBody: boolean;
-  /** @internal */
-  readonly isAttemptTimeout: boolean;
   readonly #isCooperative: boolean;
 
-  constructor(options: TimeoutOptions, isAttemptTimeout = false) {
+  constructor(options: TimeoutOptions) {
     const { after, body, mode, ...policyOptions } = withDefaults('timeout', options, TIMEOUT_DEFAULTS);
     super('timeout', policyOptions);
     this.afterMs = toPositiveDurationMs(after, 'after');
-    this.isAttemptTimeout = isAttemptTimeout;
     this.coversBody = checkOneOf(body, 'body', [true, false]);
     this.#isCooperative = checkOneOf(mode, 'mode', ['abandoning', 'cooperative']) === 'cooperative';
   }
@@ -45,6 +42,11 @@ export class Timeout extends Policy {
   override inspect(): Readonly<Record<string, unknown>> {
     return { afterMs: this.afterMs };
   }
+}
+
+/** @internal A service's `attemptTimeout`. It judges the target, so time in which the caller was blocked does not count. */
+export class AttemptTimeout extends Timeout {
+  readonly isAttemptTimeout = true;
 }
 
 /** Fails a slow call with TIMEOUT. It covers the whole call, or each attempt if it is placed inside a retry policy. */
