@@ -1,5 +1,12 @@
 /** Drizzle's driver classes on top of an `Executor`. Results and errors match those of Drizzle's better-sqlite3 driver. */
-import { entityKind, fillPlaceholders, type Logger, type Query, type RelationalSchemaConfig } from 'drizzle-orm';
+import {
+  entityKind,
+  fillPlaceholders,
+  type Logger,
+  type Query,
+  type RelationalSchemaConfig,
+  type SQLWrapper,
+} from 'drizzle-orm';
 import type { ExtractTablesWithRelations } from 'drizzle-orm/relations';
 import type {
   PreparedQueryConfig,
@@ -12,8 +19,8 @@ import * as drizzleUtils from 'drizzle-orm/utils';
 import type { SQLInputValue, StatementResult } from '../index.ts';
 import { requireOrm } from '../sql/requirements.ts';
 import { type Executor, narrowInteger, toRowArrays, toRowObjects } from './executor.ts';
-import { Savepoints } from './savepoints.ts';
-import type { QueryWatcher } from './transaction.ts';
+import type { Savepoints } from './savepoints.ts';
+import type { UnawaitedQueries } from './unawaited-queries.ts';
 
 // The check precedes the classes, because other versions lack their base classes. The adapter takes such names from
 // namespaces: a missing named import would fail before any code runs.
@@ -43,6 +50,11 @@ export interface Settings<Tables extends Schema> {
 
 type NullableJoins = Record<string, boolean> | undefined;
 type SendQuery = <Value>(text: string, values: unknown[], map: (result: StatementResult) => Value) => Promise<Value>;
+const RAW_METHODS = ['run', 'all', 'get', 'values'] as const;
+interface RawQuery {
+  execute(): Promise<unknown>;
+  getQuery(): Query;
+}
 type ResultMapper = (rows: unknown[][]) => unknown;
 
 /** Every Drizzle driver uses this function, but Drizzle's type declarations omit it. */
@@ -68,13 +80,16 @@ export class Session<Tables extends Schema> extends sqliteCore.SQLiteSession<
     execute: Executor,
     transaction: RunTransaction<Tables>,
     { dialect, logger }: Settings<Tables>,
-    watchQuery: QueryWatcher = (query) => query,
+    unawaited?: UnawaitedQueries,
   ) {
     super(dialect);
     this.transaction = transaction;
     this.#sendQuery = (text, values, map) => {
-      logger?.logQuery(text, values);
-      return watchQuery(execute(text, values.map(toSqlValue)).then(map));
+      const send = (): Promise<ReturnType<typeof map>> => {
+        logger?.logQuery(text, values);
+        return execute(text, values.map(toSqlValue)).then(map);
+      };
+      return unawaited === undefined ? send() : unawaited.start(text, send);
     };
   }
 
@@ -115,11 +130,25 @@ export class DrizzleTransaction<Tables extends Schema = Record<string, never>> e
 > {
   static override readonly [entityKind]: string = 'PolderTransaction';
 
-  constructor(execute: Executor, settings: Settings<Tables>, watchQuery: QueryWatcher) {
-    const savepoints = new Savepoints(execute);
+  constructor(savepoints: Savepoints, unawaited: UnawaitedQueries, settings: Settings<Tables>) {
     // A nested transaction is a savepoint: if it throws, only its own changes are undone.
-    const runNested: RunTransaction<Tables> = (nested) => watchQuery(savepoints.run(() => nested(this)));
-    super('async', settings.dialect, new Session(savepoints.execute, runNested, settings, watchQuery), settings.schema);
+    const runNested: RunTransaction<Tables> = (nested) =>
+      unawaited.start(null, () => savepoints.run(() => unawaited.call(nested, this)));
+    super('async', settings.dialect, new Session(savepoints.execute, runNested, settings, unawaited), settings.schema);
+    interceptRawQueries(this, (query) => unawaited.defer(() => query.getQuery().sql, query));
+    // This mode adds `.sync()` to relational queries. Code that calls it then learns of its missing `await`.
+    for (const builder of Object.values(this.query)) Object.assign(builder as object, { mode: 'sync' });
+  }
+}
+
+/** Passes each query of `run`, `all`, `get` and `values` through `intercept`. These run only when they are awaited. */
+export function interceptRawQueries(
+  orm: Record<(typeof RAW_METHODS)[number], (query: SQLWrapper | string) => unknown>,
+  intercept: (query: RawQuery) => RawQuery,
+): void {
+  for (const method of RAW_METHODS) {
+    const create = orm[method].bind(orm);
+    orm[method] = (query) => intercept(create(query) as RawQuery);
   }
 }
 

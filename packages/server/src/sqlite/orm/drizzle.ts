@@ -16,8 +16,10 @@ import type { MigrateOptions, ReplicatedSqlite, Transaction, TransactionOptions 
 import { DRIZZLE_TABLE } from '../migrations/folder-plan.ts';
 import { MIGRATE_FOLDER, RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { requireColumnSupport } from '../sql/requirements.ts';
+import { assertOutsideTransaction } from '../write/nesting.ts';
 import {
   DrizzleTransaction,
+  interceptRawQueries,
   type RunResult,
   type RunTransaction,
   type Schema,
@@ -25,8 +27,8 @@ import {
   type Settings,
   toSqlValue,
 } from './drizzle-session.ts';
-import { clusterExecutor, DATABASE_VALIDATOR, type Executor } from './executor.ts';
-import { type QueryWatcher, toTransactionFunction } from './transaction.ts';
+import { clusterExecutor, DATABASE_VALIDATOR } from './executor.ts';
+import { type Connect, toTransactionFunction } from './transaction.ts';
 
 export type { DrizzleTransaction, RunResult };
 
@@ -77,6 +79,11 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
       new Session(clusterExecutor(db, callOptions), transaction, settings),
       settings.schema,
     );
+    // Without an `await`, such a query would otherwise be dropped, and the rest of the transaction would commit.
+    interceptRawQueries(this, (query) => {
+      assertOutsideTransaction();
+      return query;
+    });
     this.$client = db;
     this.#settings = settings;
     this.#callOptions = callOptions;
@@ -149,8 +156,6 @@ function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOp
   };
 }
 
-function connectWith<Tables extends Schema>(
-  settings: Settings<Tables>,
-): (execute: Executor, watch: QueryWatcher) => DrizzleTransaction<Tables> {
-  return (execute, watch) => new DrizzleTransaction(execute, settings, watch);
+function connectWith<Tables extends Schema>(settings: Settings<Tables>): Connect<DrizzleTransaction<Tables>> {
+  return (savepoints, unawaited) => new DrizzleTransaction(savepoints, unawaited, settings);
 }

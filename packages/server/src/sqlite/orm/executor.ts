@@ -16,7 +16,6 @@ export const DATABASE_VALIDATOR = createValidator(
   'the result of `await replicatedSqlite(...)`',
 );
 
-const SAVEPOINT = 'polder_nested';
 const [MIN_SAFE, MAX_SAFE] = [BigInt(Number.MIN_SAFE_INTEGER), BigInt(Number.MAX_SAFE_INTEGER)];
 
 /** Runs each `select` as a linearizable read, and every other statement as a separate transaction. */
@@ -25,20 +24,6 @@ export function clusterExecutor(db: ReplicatedSqlite, options: Pick<CallOptions,
     assertOutsideTransaction();
     return db.execute(text, values, { ...options, ...(signal && { signal }), readBigInts: true });
   };
-}
-
-/** Begins a nested transaction. Savepoints can share a name, because SQLite uses the innermost one. */
-export async function beginNested(execute: Executor): Promise<void> {
-  await execute(`savepoint ${SAVEPOINT}`, []);
-}
-
-export async function commitNested(execute: Executor): Promise<void> {
-  await execute(`release ${SAVEPOINT}`, []);
-}
-
-export async function rollBackNested(execute: Executor): Promise<void> {
-  await execute(`rollback to ${SAVEPOINT}`, []);
-  await commitNested(execute);
 }
 
 /** Returns an integer as a number where that is exact, and as a BigInt otherwise. */

@@ -18,22 +18,23 @@ import {
 import { OperationError } from '../../base/errors.ts';
 import type { SQLInputValue } from '../index.ts';
 import { quoteName } from '../sql/database.ts';
-import { beginNested, commitNested, type Executor, rollBackNested, toRowObjects } from './executor.ts';
+import { type Executor, toRowObjects } from './executor.ts';
+import type { OpenSavepoint, Savepoints } from './savepoints.ts';
 
-/** The dialect inside a named transaction or a migration. It maps Kysely's transactions to savepoints. */
-export class NestedDialect implements Dialect {
-  protected readonly connection: Connection;
+/** The dialect inside `orm.transaction().execute()`, where Polder begins and ends the transaction. */
+export class CallbackDialect implements Dialect {
+  protected readonly connect: () => Connection;
 
   constructor(execute: Executor, readBigInts: boolean) {
-    this.connection = new Connection(execute, readBigInts);
+    this.connect = () => new Connection(execute, readBigInts);
   }
 
   createDriver(): Driver {
-    return new NestedDriver(this.connection);
+    return new CallbackDriver(this.connect);
   }
 
   createAdapter(): DialectAdapter {
-    return new SqliteAdapter();
+    return new ConcurrentAdapter();
   }
 
   createQueryCompiler(): QueryCompiler {
@@ -45,17 +46,24 @@ export class NestedDialect implements Dialect {
   }
 }
 
-/** The dialect inside `orm.transaction().execute()`, where Polder begins and ends the transaction. */
-export class CallbackDialect extends NestedDialect {
+/** The dialect inside a named transaction or a migration. It maps Kysely's transactions to savepoints. */
+export class NestedDialect extends CallbackDialect {
+  readonly #savepoints: Savepoints;
+
+  constructor(savepoints: Savepoints, readBigInts: boolean) {
+    super(savepoints.execute, readBigInts);
+    this.#savepoints = savepoints;
+  }
+
   override createDriver(): Driver {
-    return new CallbackDriver(this.connection);
+    return new NestedDriver(this.connect, this.#savepoints);
   }
 }
 
 /** The dialect outside transactions. Statements are independent of each other, so many can be in flight. */
-export class ClusterDialect extends NestedDialect {
+export class ClusterDialect extends CallbackDialect {
   override createDriver(): Driver {
-    return new ClusterDriver(this.connection);
+    return new ClusterDriver(this.connect);
   }
 
   override createAdapter(): DialectAdapter {
@@ -63,11 +71,14 @@ export class ClusterDialect extends NestedDialect {
   }
 }
 
-class ClusterAdapter extends SqliteAdapter {
+/** Turns off the connection lock of Kysely 0.29. `Savepoints` isolates transactions instead, under every version. */
+class ConcurrentAdapter extends SqliteAdapter {
   override get supportsMultipleConnections(): boolean {
     return true;
   }
+}
 
+class ClusterAdapter extends ConcurrentAdapter {
   /**
    * Rejects Kysely's own migrator, which would run on every member, statement by statement, and with foreign keys
    * enabled.
@@ -78,11 +89,11 @@ class ClusterAdapter extends SqliteAdapter {
   }
 }
 
-class NestedDriver implements Driver {
-  readonly #connection: Connection;
+class CallbackDriver implements Driver {
+  readonly #connect: () => Connection;
 
-  constructor(connection: Connection) {
-    this.#connection = connection;
+  constructor(connect: () => Connection) {
+    this.#connect = connect;
   }
 
   init(): Promise<void> {
@@ -90,31 +101,31 @@ class NestedDriver implements Driver {
   }
 
   acquireConnection(): Promise<DatabaseConnection> {
-    return Promise.resolve(this.#connection);
+    return Promise.resolve(this.#connect());
   }
 
-  beginTransaction(): Promise<void> {
-    return beginNested(this.#connection.execute);
+  beginTransaction(_connection: Connection): Promise<void> {
+    return Promise.resolve();
   }
 
-  commitTransaction(): Promise<void> {
-    return commitNested(this.#connection.execute);
+  async commitTransaction(connection: Connection): Promise<void> {
+    await connection.takeSavepoint()?.commit();
   }
 
-  rollbackTransaction(): Promise<void> {
-    return rollBackNested(this.#connection.execute);
+  async rollbackTransaction(connection: Connection): Promise<void> {
+    await connection.takeSavepoint()?.rollBack();
   }
 
-  async savepoint(_connection: DatabaseConnection, name: string): Promise<void> {
-    await this.#connection.execute(`savepoint ${quoteName(name)}`, []);
+  async savepoint(connection: Connection, name: string): Promise<void> {
+    await connection.execute(`savepoint ${quoteName(name)}`, []);
   }
 
-  async rollbackToSavepoint(_connection: DatabaseConnection, name: string): Promise<void> {
-    await this.#connection.execute(`rollback to ${quoteName(name)}`, []);
+  async rollbackToSavepoint(connection: Connection, name: string): Promise<void> {
+    await connection.execute(`rollback to ${quoteName(name)}`, []);
   }
 
-  async releaseSavepoint(_connection: DatabaseConnection, name: string): Promise<void> {
-    await this.#connection.execute(`release ${quoteName(name)}`, []);
+  async releaseSavepoint(connection: Connection, name: string): Promise<void> {
+    await connection.execute(`release ${quoteName(name)}`, []);
   }
 
   releaseConnection(): Promise<void> {
@@ -127,7 +138,7 @@ class NestedDriver implements Driver {
   }
 }
 
-class ClusterDriver extends NestedDriver {
+class ClusterDriver extends CallbackDriver {
   override beginTransaction(): Promise<void> {
     const problem = 'A transaction cannot begin with startTransaction() or inside connection(). Nothing was changed';
     const message = `${problem}. Use orm.transaction().execute(callback).`;
@@ -135,27 +146,36 @@ class ClusterDriver extends NestedDriver {
   }
 }
 
-class CallbackDriver extends NestedDriver {
-  override beginTransaction(): Promise<void> {
-    return Promise.resolve();
+class NestedDriver extends CallbackDriver {
+  readonly #savepoints: Savepoints;
+
+  constructor(connect: () => Connection, savepoints: Savepoints) {
+    super(connect);
+    this.#savepoints = savepoints;
   }
 
-  override commitTransaction(): Promise<void> {
-    return Promise.resolve();
-  }
-
-  override rollbackTransaction(): Promise<void> {
-    return Promise.resolve();
+  override async beginTransaction(connection: Connection): Promise<void> {
+    connection.savepoint = await this.#savepoints.begin();
   }
 }
 
 class Connection implements DatabaseConnection {
-  readonly execute: Executor;
+  /** The nested transaction that `startTransaction()` has begun on this connection. */
+  savepoint: OpenSavepoint | null = null;
+  readonly #execute: Executor;
   readonly #readBigInts: boolean;
 
   constructor(execute: Executor, readBigInts: boolean) {
-    this.execute = execute;
+    this.#execute = execute;
     this.#readBigInts = readBigInts;
+  }
+
+  readonly execute: Executor = (...statement) => (this.savepoint?.execute ?? this.#execute)(...statement);
+
+  takeSavepoint(): OpenSavepoint | null {
+    const { savepoint } = this;
+    this.savepoint = null;
+    return savepoint;
   }
 
   executeQuery<Row>(query: CompiledQuery, options?: AbortableOperationOptions): Promise<QueryResult<Row>> {

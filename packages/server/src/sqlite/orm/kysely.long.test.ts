@@ -179,6 +179,86 @@ describe('transactions', () => {
     expect(await readNames(b)).toEqual(['first kept', 'first after', 'first controlled']);
   });
 
+  it('keeps nested transactions apart that are started together, with a callback or without', async () => {
+    const [a] = await startWithTables();
+    const run = a.namedTransaction('run', async (tx) => {
+      const withCallback = (orm: Orm, name: string, shouldFail: boolean) =>
+        orm.transaction().execute(async (nested) => {
+          await addUser(nested, name);
+          if (shouldFail) throw new Error('refused');
+        });
+      const controlled = async (name: string, end: 'commit' | 'rollback') => {
+        const nested = await tx.startTransaction().execute();
+        await addUser(nested, name);
+        await nested[end]().execute();
+      };
+      await Promise.allSettled([
+        withCallback(tx, 'undone 1', true),
+        withCallback(tx.withSchema('main'), 'kept 1', false),
+        controlled('undone 2', 'rollback'),
+        addUser(tx, 'kept 2'),
+        controlled('kept 3', 'commit'),
+        tx.connection().execute((connection) => withCallback(connection, 'undone 3', true)),
+        tx.connection().execute((connection) => withCallback(connection, 'kept 4', false)),
+      ]);
+    });
+    await run();
+    expect((await readNames(a)).toSorted()).toEqual(['kept 1', 'kept 2', 'kept 3', 'kept 4']);
+  });
+
+  it('fails as a whole if a nested transaction is never committed, also in a migration', async () => {
+    const [a] = await startWithTables();
+    const abandon = async (orm: Orm) => {
+      await addUser(orm, 'before');
+      await addUser(await orm.startTransaction().execute(), 'draft');
+    };
+    await expect(a.namedTransaction('abandon', abandon)()).rejects.toMatchObject({ code: 'TransactionEnded' });
+    const provider = { getMigrations: async () => ({ abandon: { up: abandon } }) };
+    await expect(migrate(a, { provider })).rejects.toMatchObject({ code: 'MigrationRefused' });
+    expect(await readNames(a)).toEqual([]);
+  });
+
+  it('allows queries inside the loop over a stream, in every kind of transaction and migration', async () => {
+    const [a] = await startWithTables();
+    await a.$client.execute("insert into users (full_name, score) values ('ann', 0), ('bob', 0)");
+    const addPoint = async (orm: Orm) => {
+      for await (const { id, score } of orm.selectFrom('users').selectAll().stream(1)) {
+        await orm
+          .updateTable('users')
+          .set({ score: Number(score) + 1 })
+          .where('id', '=', id)
+          .execute();
+      }
+    };
+    const inCallback = (orm: Orm) => orm.transaction().execute(addPoint);
+    const onConnection = (orm: Orm) => orm.withSchema('main').connection().execute(addPoint);
+    const controlled = async (orm: Orm) => {
+      const nested = await orm.startTransaction().execute();
+      await addPoint(nested);
+      await nested.commit().execute();
+    };
+    for (const run of [addPoint, inCallback, onConnection]) await run(a);
+    const ups = Object.entries({ addPoint, inCallback, onConnection, controlled });
+    for (const [name, up] of ups) await a.namedTransaction(name, up)();
+    const migrations = Object.fromEntries(ups.map(([name, up]) => [name, { up }]));
+    await migrate(a, { provider: { getMigrations: async () => migrations } });
+    expect(await a.selectFrom('users').select('score').execute()).toEqual([{ score: 11 }, { score: 11 }]);
+  });
+
+  it('counts a query on the enclosing instance as part of the nested transaction whose callback runs it', async () => {
+    const [a] = await startWithTables();
+    const up = async (orm: Orm) => {
+      await orm.transaction().execute(() => addUser(orm, 'kept'));
+      const fail = () => addUser(orm, 'undone').then(() => Promise.reject(new Error('refused')));
+      await orm
+        .transaction()
+        .execute(fail)
+        .catch(() => undefined);
+    };
+    await migrate(a, { provider: { getMigrations: async () => ({ first: { up } }) } });
+    expect(await readNames(a)).toEqual(['kept']);
+  });
+
   it('reports the original error if a nested statement rolls back the whole transaction', async () => {
     const [a] = await startWithTables();
     const duplicateRows = [{ fullName: 'ann' }, { fullName: 'ann' }];

@@ -1,6 +1,5 @@
 /** @packageDocumentation Kysely on a replicated SQLite database. Needs the package `kysely`. */
-import { Kysely, type KyselyConfig } from 'kysely';
-import type { MigrationProvider } from 'kysely/migration';
+import { type Dialect, Kysely, type KyselyConfig, type KyselyPlugin } from 'kysely';
 import {
   ANYTHING,
   BOOLEAN,
@@ -18,7 +17,8 @@ import { hasTable } from '../sql/internal-tables.ts';
 import { requireColumnSupport, requireOrm } from '../sql/requirements.ts';
 import { clusterExecutor, DATABASE_VALIDATOR, type Executor } from './executor.ts';
 import { CallbackDialect, ClusterDialect, NestedDialect } from './kysely-dialect.ts';
-import { redirectTransactions } from './kysely-transactions.ts';
+import { bufferStreams, type Callback, redirectTransactions } from './kysely-patches.ts';
+import { Savepoints } from './savepoints.ts';
 import { toTransactionFunction } from './transaction.ts';
 
 requireOrm({ name: 'kysely', feature: 'The Kysely adapter', versions: ['0.28', '0.29'] });
@@ -29,6 +29,13 @@ export interface KyselyOptions extends Omit<KyselyConfig, 'dialect'> {
   /** Timeout for each statement and transaction. Default: the same as for `db.execute`. */
   readonly timeoutMs?: number;
 }
+
+/** Kysely's type of this name, which versions 0.28 and 0.29 export from different entry points. */
+interface MigrationProvider {
+  getMigrations(): Promise<Record<string, { up(db: AnyKysely): Promise<void>; down?(db: AnyKysely): Promise<void> }>>;
+}
+// biome-ignore lint/suspicious/noExplicitAny: Kysely declares migrations so, because their tables change.
+type AnyKysely = Kysely<any>; // oxlint-disable-line typescript/no-explicit-any
 
 export interface KyselyMigrateOptions extends MigrateOptions {
   /** The source of the migrations, for example Kysely's `FileMigrationProvider`. */
@@ -49,20 +56,31 @@ const CONNECT = Symbol('connect');
 /** A Kysely instance whose writes are replicated. Created by `kysely`. */
 export class ReplicatedKysely<Tables> extends Kysely<Tables> {
   readonly $client: ReplicatedSqlite;
-  readonly [CONNECT]: (execute: Executor) => Kysely<Tables>;
+  readonly [CONNECT]: (savepoints: Savepoints) => Kysely<Tables>;
 
   constructor(db: ReplicatedSqlite, { readBigInts = false, timeoutMs, ...config }: KyselyOptions) {
     const callOptions = timeoutMs === undefined ? {} : { timeoutMs };
     super({ ...config, dialect: new ClusterDialect(clusterExecutor(db, callOptions), readBigInts) });
     this.$client = db;
+    bufferStreams(this.getExecutor());
+    const create = (dialect: Dialect, plugins = config.plugins ?? []): Kysely<Tables> => {
+      const orm = new Kysely<Tables>({ ...config, plugins, dialect });
+      bufferStreams(orm.getExecutor());
+      return orm;
+    };
+    const runCallback = ({ execute }: Savepoints, callback: Callback<Tables>, plugins: KyselyPlugin[]) =>
+      create(new CallbackDialect(execute, readBigInts), plugins).transaction().execute(callback);
     redirectTransactions(this, (callback, plugins) => {
-      const connect = (execute: Executor) =>
-        new Kysely<Tables>({ ...config, plugins, dialect: new CallbackDialect(execute, readBigInts) });
-      const run = toTransactionFunction(connect, (orm) => orm.transaction().execute(callback));
+      const run = toTransactionFunction(
+        (savepoints) => savepoints,
+        (savepoints) => runCallback(savepoints, callback, plugins),
+      );
       return db[RUN_TRANSACTION](run, callOptions);
     });
-    this[CONNECT] = (nestedExecute) =>
-      new Kysely({ ...config, dialect: new NestedDialect(nestedExecute, readBigInts) });
+    this[CONNECT] = (savepoints) =>
+      redirectTransactions(create(new NestedDialect(savepoints, readBigInts)), (callback, plugins) =>
+        savepoints.run(() => runCallback(savepoints, callback, plugins)),
+      );
   }
 
   /**
@@ -109,7 +127,7 @@ export async function migrate<Tables>(
       name,
       async run(executeInMigration) {
         const execute: Executor = (text, values) => executeInMigration(text, values, { readBigInts: true });
-        await migration.up(orm[CONNECT](execute));
+        await migration.up(orm[CONNECT](new Savepoints(execute)));
         await recordMigration(execute, table, name);
       },
     }),

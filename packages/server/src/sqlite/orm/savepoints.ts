@@ -3,7 +3,20 @@
  * nested transaction is open, statements and savepoints from outside it must wait.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { beginNested, commitNested, type Executor, rollBackNested } from './executor.ts';
+import { ignoreRejection, isThenable } from '../../embed/state-machine/callbacks.ts';
+import type { Executor } from './executor.ts';
+
+/** Savepoints can share a name, because SQLite uses the innermost one. */
+const SAVEPOINT = 'polder_nested';
+const COMMIT = [`release ${SAVEPOINT}`];
+const ROLL_BACK = [`rollback to ${SAVEPOINT}`, ...COMMIT];
+
+/** A nested transaction that has no callback. */
+export interface OpenSavepoint {
+  readonly execute: Executor;
+  commit(): Promise<void>;
+  rollBack(): Promise<void>;
+}
 
 /** The transaction itself, or a savepoint in it. */
 class NestingLevel {
@@ -16,19 +29,27 @@ class NestingLevel {
     this.parent = parent;
   }
 
-  /**
-   * Runs a statement after any queued work. If the queue is empty, the statement bypasses it, so the next statement
-   * also starts immediately. Code written for synchronous drivers relies on that.
-   */
-  runStatement<Value>(statement: () => Promise<Value>): Promise<Value> {
-    return this.#pendingCount === 0 ? statement() : this.enqueue(statement);
+  get isIdle(): boolean {
+    return this.#pendingCount === 0;
   }
 
-  /** Runs `work` after all earlier work, or immediately if the queue is empty. */
-  enqueue<Value>(work: () => Promise<Value>): Promise<Value> {
-    const result = this.#pendingCount++ === 0 ? work() : this.#queueTail.then(work);
-    const onSettled = (): number => this.#pendingCount--;
-    this.#queueTail = result.then(onSettled, onSettled);
+  /**
+   * Runs statements after any queued work. If the queue is empty, they bypass it, so the next statement also starts
+   * immediately. Code written for synchronous drivers relies on that.
+   */
+  runStatements<Value>(send: () => Promise<Value>): Promise<Value> {
+    return this.isIdle ? send() : this.enqueue(send);
+  }
+
+  /** Runs `work` after all earlier work, or immediately if the queue is empty. It may leave the queue before it ends. */
+  enqueue<Value>(work: (leaveQueue: () => void) => Promise<Value>): Promise<Value> {
+    let isQueued = true;
+    const leaveQueue = (): void => {
+      if (isQueued) this.#pendingCount--;
+      isQueued = false;
+    };
+    const result = this.#pendingCount++ === 0 ? work(leaveQueue) : this.#queueTail.then(() => work(leaveQueue));
+    this.#queueTail = result.then(leaveQueue, leaveQueue);
     return result;
   }
 }
@@ -40,30 +61,66 @@ export class Savepoints {
   readonly #execute: Executor;
   readonly #root = new NestingLevel(null);
 
+  /** `execute` must run statements in the order of its calls, even if they are not awaited. */
   constructor(execute: Executor) {
     this.#execute = execute;
   }
 
-  readonly execute: Executor = (...statement) => this.#currentLevel().runStatement(() => this.#execute(...statement));
+  readonly execute: Executor = (...statement) => this.#currentLevel().runStatements(() => this.#execute(...statement));
 
-  /** Runs `body` in a savepoint. If `body` throws, only its own changes are undone. */
-  run<Result>(body: () => Promise<Result>): Promise<Result> {
-    const level = new NestingLevel(this.#currentLevel());
-    const finish = (end: typeof commitNested): Promise<void> => {
-      level.isOpen = false;
-      return level.enqueue(() => end(this.#execute));
-    };
-    return this.#currentLevel().enqueue(async () => {
-      await beginNested(this.#execute);
+  get hasOpenSavepoint(): boolean {
+    return !this.#root.isIdle;
+  }
+
+  /**
+   * Runs `body` in a savepoint. If `body` throws, only its own changes are undone. Unless other work is ahead of it, a
+   * synchronous body has run, and its savepoint has ended, when this method returns.
+   */
+  run<Result>(body: () => Result): Promise<Awaited<Result>> {
+    const parent = this.#currentLevel();
+    const level = new NestingLevel(parent);
+    return parent.enqueue(async (leaveQueue): Promise<Awaited<Result>> => {
+      const begun = ignoreRejection(this.#execute(`savepoint ${SAVEPOINT}`, []));
+      const end = (statements: readonly string[]): Promise<unknown> => {
+        level.isOpen = false;
+        return level.runStatements(() => {
+          const results = statements.map((text) => this.#execute(text, []));
+          leaveQueue();
+          return Promise.all([begun, ...results]);
+        });
+      };
+      let result: unknown;
       try {
-        // Await inside the async context, so that a lazily executed query also starts in that context.
-        const result = await currentSavepoint.run({ owner: this, level }, async () => await body());
-        await finish(commitNested);
-        return result;
+        result = currentSavepoint.run({ owner: this, level }, () => startIfLazy(body()));
+        if (isThenable(result)) result = await result;
       } catch (error) {
-        await finish(rollBackNested);
+        await end(ROLL_BACK);
         throw error;
       }
+      await end(COMMIT);
+      return result as Awaited<Result>;
+    });
+  }
+
+  /** Opens a savepoint. Only the statements that go through the result belong to it. */
+  begin(): Promise<OpenSavepoint> {
+    return new Promise((resolve) => {
+      const decision = Promise.withResolvers<void>();
+      const finished: Promise<void> = this.run(() => {
+        const level = this.#currentLevel();
+        resolve({
+          execute: (...statement) => level.runStatements(() => this.#execute(...statement)),
+          commit: () => {
+            decision.resolve();
+            return finished;
+          },
+          rollBack: () => {
+            decision.reject(decision);
+            return finished.catch((error: unknown) => (error === decision ? undefined : Promise.reject(error)));
+          },
+        });
+        return decision.promise;
+      });
     });
   }
 
@@ -73,4 +130,9 @@ export class Savepoints {
     while (level?.isOpen === false) level = level.parent;
     return level ?? this.#root;
   }
+}
+
+/** Awaits a query in the caller's async context, so that a lazily executed query also starts in that context. */
+function startIfLazy(value: unknown): unknown {
+  return isThenable(value) ? (async () => await value)() : value;
 }

@@ -4,27 +4,24 @@ import { OperationError } from '../../base/errors.ts';
 import type { Sql } from '../index.ts';
 import { executeStatement } from '../sql/execute.ts';
 import type { Executor } from './executor.ts';
+import { Savepoints } from './savepoints.ts';
+import { UnawaitedQueries } from './unawaited-queries.ts';
 
-/** Wraps a query's promise, so that the transaction fails if the promise rejects without being awaited. */
-export type QueryWatcher = <Value>(query: Promise<Value>) => Promise<Value>;
+/** Creates the ORM instance for one run of a transaction's function. */
+export type Connect<Orm> = (savepoints: Savepoints, unawaited: UnawaitedQueries) => Orm;
 
 /** Returns a transaction function that calls `run` with the ORM instance that `connect` creates for each run. */
 export function toTransactionFunction<Orm, Args extends unknown[], Result>(
-  connect: (execute: Executor, watch: QueryWatcher) => Orm,
+  connect: Connect<Orm>,
   run: (orm: Orm, ...args: Args) => Result,
 ): (sql: Sql, ...args: Args) => Promise<Awaited<Result>> {
   checkArgument(FUNCTION, run, 'run');
-  return async (sql, ...args): Promise<Awaited<Result>> => {
-    const attempt = new Attempt(sql);
-    const orm = connect(attempt.execute, attempt.watchQuery);
-    return await attempt.run(() => run(orm, ...args));
-  };
+  return async (sql, ...args): Promise<Awaited<Result>> => await new Attempt(sql).run(connect, run, args);
 }
 
 /** One run of a transaction's function. */
 class Attempt {
   readonly #sql: Sql;
-  readonly #failures: { readonly query: WatchedPromise<unknown>; readonly error: unknown }[] = [];
   /** Whether the function has returned, but microtasks that it scheduled are still running. */
   #isDraining = false;
   /** The first SQL statement that was issued after the function had returned. */
@@ -34,32 +31,35 @@ class Attempt {
     this.#sql = sql;
   }
 
-  readonly execute: Executor = async (text, values) => {
+  readonly #execute: Executor = async (text, values) => {
     if (!this.#isDraining) return executeStatement(this.#sql, { text, values, readBigInts: true });
     this.#firstLateStatement ??= text;
     // Return a promise that never settles, because nothing would handle a rejection.
     return new Promise<never>(() => undefined);
   };
 
-  readonly watchQuery: QueryWatcher = <Value>(promise: Promise<Value>) => {
-    const query = new WatchedPromise<Value>((resolve) => resolve(promise));
-    query.onRejected((error) => this.#failures.push({ query, error }));
-    return query;
-  };
-
-  async run<Result>(callFunction: () => Result): Promise<Awaited<Result>> {
-    let result: Awaited<Result>;
+  async run<Orm, Args extends unknown[], Result>(
+    connect: Connect<Orm>,
+    run: (orm: Orm, ...args: Args) => Result,
+    args: Args,
+  ): Promise<Awaited<Result>> {
+    const savepoints = new Savepoints(this.#execute);
+    const unawaited = new UnawaitedQueries();
+    let outcome: PromiseSettledResult<Awaited<Result>>;
     try {
       // Awaiting also starts a lazy query that the function returns.
-      result = await callFunction();
-    } finally {
-      await this.#drain();
+      outcome = { status: 'fulfilled', value: await unawaited.call(run, connect(savepoints, unawaited), ...args) };
+    } catch (reason) {
+      outcome = { status: 'rejected', reason };
     }
-    const unhandledFailure = this.#failures.find(({ query }) => !query.isAwaited);
-    if (unhandledFailure !== undefined) throw unhandledFailure.error;
-    if (this.#firstLateStatement === null) return result;
-    const problem = `The transaction's function returned before this statement ran: ${this.#firstLateStatement}`;
-    throw new OperationError('TransactionEnded', 'notApplied', `${problem}. Nothing was changed. Await each query.`);
+    await this.#drain();
+    unawaited.check(outcome);
+    if (outcome.status === 'rejected') throw outcome.reason;
+    if (savepoints.hasOpenSavepoint) {
+      throw returnedEarlyError('a nested transaction had ended', 'Await it, and after startTransaction() its commit()');
+    }
+    if (this.#firstLateStatement === null) return outcome.value;
+    throw returnedEarlyError(`this statement ran: ${this.#firstLateStatement}`, 'Await each query');
   }
 
   async #drain(): Promise<void> {
@@ -70,25 +70,7 @@ class Attempt {
   }
 }
 
-/**
- * A promise that records whether it was awaited. This works because `await` calls `then` on a Promise subclass, though
- * not on a plain promise.
- */
-class WatchedPromise<Value> extends Promise<Value> {
-  static override readonly [Symbol.species] = Promise;
-  isAwaited = false;
-
-  // oxlint-disable-next-line unicorn/no-thenable -- it is a promise
-  override then<Fulfilled = Value, Rejected = never>(
-    onFulfilled?: ((value: Value) => Fulfilled | PromiseLike<Fulfilled>) | null,
-    onRejected?: ((error: unknown) => Rejected | PromiseLike<Rejected>) | null,
-  ): Promise<Fulfilled | Rejected> {
-    this.isAwaited = true;
-    return super.then(onFulfilled, onRejected);
-  }
-
-  /** Handles a rejection without counting as an `await`. */
-  onRejected(listener: (error: unknown) => void): void {
-    void super.then(undefined, listener);
-  }
+function returnedEarlyError(event: string, remedy: string): OperationError {
+  const message = `The transaction's function returned before ${event}. Nothing was changed. ${remedy}.`;
+  return new OperationError('TransactionEnded', 'notApplied', message);
 }
