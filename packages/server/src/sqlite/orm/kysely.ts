@@ -73,7 +73,7 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
     redirectTransactions(this, (callback, plugins) => {
       const run = toTransactionFunction(
         (savepoints) => savepoints,
-        (savepoints) => runCallback(savepoints, callback, plugins),
+        async (savepoints) => await runCallback(savepoints, callback, plugins),
       );
       return db[RUN_TRANSACTION](run, callOptions);
     });

@@ -1,8 +1,10 @@
 /** Runs an ORM's code in a transaction. A missing `await` in that code must fail only the call, not the process. */
+import { types } from 'node:util';
 import { checkArgument, FUNCTION } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
 import type { Sql } from '../index.ts';
 import { executeStatement } from '../sql/execute.ts';
+import { decodeValue, encodeValue } from '../write/call.ts';
 import type { Executor } from './executor.ts';
 import { Savepoints } from './savepoints.ts';
 import { UnawaitedQueries } from './unawaited-queries.ts';
@@ -16,19 +18,35 @@ export function toTransactionFunction<Orm, Args extends unknown[], Result>(
   run: (orm: Orm, ...args: Args) => Result,
 ): (sql: Sql, ...args: Args) => Promise<Awaited<Result>> {
   checkArgument(FUNCTION, run, 'run');
-  return async (sql, ...args): Promise<Awaited<Result>> => await new Attempt(sql).run(connect, run, args);
+  const mayBeSynchronous = !types.isAsyncFunction(run);
+  return async (sql, ...args): Promise<Awaited<Result>> => {
+    // Synchronous code may have to run again, and a run may change its arguments.
+    const originalArgs = mayBeSynchronous ? encodeValue(args) : null;
+    if (mayBeSynchronous) sql.prepare('savepoint polder_attempt').run();
+    const rowlessOrdinals = new Set<number>();
+    for (let runArgs = args; ; runArgs = decodeValue(originalArgs) as Args) {
+      const unawaited = new UnawaitedQueries(rowlessOrdinals);
+      const result = await new Attempt(sql, unawaited).run(connect, run, runArgs);
+      const ordinal = unawaited.findReturnedMissingRow(run);
+      if (ordinal === undefined || originalArgs === null) return result;
+      rowlessOrdinals.add(ordinal);
+      sql.prepare('rollback to polder_attempt').run();
+    }
+  };
 }
 
 /** One run of a transaction's function. */
 class Attempt {
   readonly #sql: Sql;
+  readonly #unawaited: UnawaitedQueries;
   /** Whether the function has returned, but microtasks that it scheduled are still running. */
   #isDraining = false;
   /** The first SQL statement that was issued after the function had returned. */
   #firstLateStatement: string | null = null;
 
-  constructor(sql: Sql) {
+  constructor(sql: Sql, unawaited: UnawaitedQueries) {
     this.#sql = sql;
+    this.#unawaited = unawaited;
   }
 
   readonly #execute: Executor = async (text, values) => {
@@ -44,7 +62,7 @@ class Attempt {
     args: Args,
   ): Promise<Awaited<Result>> {
     const savepoints = new Savepoints(this.#execute);
-    const unawaited = new UnawaitedQueries();
+    const unawaited = this.#unawaited;
     let outcome: PromiseSettledResult<Awaited<Result>>;
     try {
       // Awaiting also starts a lazy query that the function returns.

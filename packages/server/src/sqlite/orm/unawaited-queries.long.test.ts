@@ -92,10 +92,9 @@ async function compareWithBetterSqlite(steps, mayRefuse) {
   const property = fc.asyncProperty(arbitraryProgram(steps), async (program) => {
     const expected = await run(plain, program);
     const { error, names } = await run(orm, program);
-    if (error === undefined) return expect({ error, names }).toEqual(expected);
-    expect(names).toEqual(['c']);
-    if (expected.error === undefined)
-      expect([mayRefuse, error.message]).toEqual([true, expect.stringContaining('await')]);
+    expect({ error, names }).toEqual(error === undefined ? expected : { error, names: ['c'] });
+    if (error === undefined || expected.error !== undefined) return;
+    expect([mayRefuse, error.message]).toEqual([true, expect.stringContaining('await')]);
   });
   await fc.assert(property, { numRuns: 300 });
 }
@@ -117,6 +116,24 @@ it('synchronous code may return a query, but not inside another value', async ()
   await expect(orm.transaction(returnInside)).rejects.toMatchObject(MISSING_AWAIT);
   await expect(orm.namedTransaction('named', returnInside)()).rejects.toMatchObject(MISSING_AWAIT);
   expect(await readNames(orm)).toEqual(['first']);
+});
+
+it.each([
+  ['builder', (tx, name) => find(tx, name).get()],
+  ['raw', (tx, name) => tx.get(sql`select * from log where name = ${name}`)],
+])('synchronous code may return a row if it exists, and otherwise create it: %s', async (_, get) => {
+  const orm = await start();
+  const getOrCreate = (tx, names) => {
+    const name = names.pop();
+    insertRaw(tx, null);
+    return get(tx, name) || get(tx, name.toUpperCase()) || insert(tx, name).returning().get();
+  };
+  const named = orm.namedTransaction('getOrCreate', getOrCreate);
+  expect([await named(['a']), await named(['a'])]).toEqual(Array(2).fill({ id: 2, name: 'a' }));
+  expect(await orm.transaction((tx) => get(tx, 'b'))).toBeUndefined();
+  const nested = orm.transaction(async (tx) => await tx.transaction((inner) => getOrCreate(inner, ['b'])));
+  await expect(nested).rejects.toMatchObject(MISSING_AWAIT);
+  expect(await readNames(orm)).toEqual([null, 'a', null]);
 });
 
 it('a nested synchronous transaction has run before the code that follows it', async () => {

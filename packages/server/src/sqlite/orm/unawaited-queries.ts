@@ -18,6 +18,8 @@ interface LazyQuery {
 interface Query {
   /** Null for a nested transaction. */
   readonly getText: (() => string) | null;
+  /** How many queries the run had created before this one. */
+  readonly ordinal: number;
   isAwaited: boolean;
   outcome: PromiseSettledResult<unknown> | 'notStarted' | 'pending';
 }
@@ -39,16 +41,26 @@ export class UnawaitedQueries {
   /** Fails the transaction even if its function catches the error, or awaits the query later. */
   #misuseError: OperationError | null = null;
 
+  readonly #rowlessOrdinals: ReadonlySet<number>;
+  #queryCount = 0;
+  /** The queries that callbacks without `async` have returned. They are awaited, but may have been tested before. */
+  readonly #returned: { readonly query: Query; readonly callback: unknown }[] = [];
+
+  /** The function gets `undefined` itself from the queries of `rowlessOrdinals`, in which an earlier run found no row. */
+  constructor(rowlessOrdinals: ReadonlySet<number>) {
+    this.#rowlessOrdinals = rowlessOrdinals;
+  }
+
   /** Starts a statement, or with a `text` of null a nested transaction. */
   start<Value>(text: string | null, run: () => Promise<Value>): Promise<Value> {
     this.#startDeferred();
-    const query: Query = { getText: text === null ? null : () => text, isAwaited: false, outcome: 'pending' };
+    const query = this.#createQuery(text === null ? null : () => text);
     return this.#track(query, recordOutcome(query, run()));
   }
 
   /** Tracks a query that a synchronous driver would have run at once. */
   defer<Lazy extends LazyQuery>(getText: () => string, lazy: Lazy): Lazy {
-    const query: Query = { getText, isAwaited: false, outcome: 'notStarted' };
+    const query = this.#createQuery(getText);
     this.#callback?.deferred.set(query, lazy);
     return this.#track(query, lazy);
   }
@@ -63,7 +75,9 @@ export class UnawaitedQueries {
     this.#callback = types.isAsyncFunction(callback) ? null : running;
     try {
       const result = callback(...args);
-      if (this.#queries.has(result) || !isThenable(result)) {
+      const query = this.#queries.get(result);
+      if (query !== undefined) this.#returned.push({ query, callback });
+      if (query !== undefined || !isThenable(result)) {
         this.#startDeferred();
       } else {
         const [misplaced = running.misplaced] = running.startedEarly;
@@ -80,20 +94,34 @@ export class UnawaitedQueries {
     if (this.#misuseError !== null) throw this.#misuseError;
     if (this.#queries.size === 0) return;
     const returned = outcome.status === 'fulfilled' ? collectContents(outcome.value) : null;
+    const cause: unknown = outcome.status === 'rejected' ? outcome.reason : undefined;
     for (const [handle, query] of this.#queries) {
       if (query.outcome === 'pending') continue;
       if (query.outcome === 'notStarted') {
         if (outcome.status === 'fulfilled') throw missingAwaitError('never ran', query);
       } else if (query.outcome.status === 'rejected') {
         throw explainUncaughtError(query, query.outcome.reason);
-      } else if (returned?.has(handle) === true || isMistakenForTrue(query, query.outcome.value)) {
-        throw missingAwaitError(
-          'needs the result of',
-          query,
-          outcome.status === 'rejected' ? outcome.reason : undefined,
-        );
+      } else if (
+        returned?.has(handle) === true ||
+        isMistakenForTrue(query) !== this.#rowlessOrdinals.has(query.ordinal)
+      ) {
+        throw missingAwaitError('needs the result of', query, cause);
       }
     }
+  }
+
+  /**
+   * Returns the ordinal of the query that `callback` returned, if it found no row. Only another run can then tell
+   * `return tx.get(…)` from `if (row) return row`. Throws if a nested callback returned such a query.
+   */
+  findReturnedMissingRow(callback: unknown): number | undefined {
+    const found = this.#returned.find(({ query }) => query.getText !== null && isMistakenForTrue(query));
+    if (found !== undefined && found.callback !== callback) throw missingAwaitError('may have tested', found.query);
+    return found?.query.ordinal;
+  }
+
+  #createQuery(getText: Query['getText']): Query {
+    return { getText, ordinal: this.#queryCount++, isAwaited: false, outcome: 'notStarted' };
   }
 
   #startDeferred(): void {
@@ -146,7 +174,7 @@ export class UnawaitedQueries {
       },
     });
     this.#queries.set(handle, query);
-    return handle;
+    return this.#rowlessOrdinals.has(query.ordinal) ? (undefined as never) : handle;
   }
 }
 
@@ -171,7 +199,9 @@ function startEarly(query: Query, lazy: LazyQuery): void {
 }
 
 /** Whether a condition such as `if (row)`, which no proxy can notice, would tell the promise from its value. */
-function isMistakenForTrue({ getText }: Query, value: unknown): boolean {
+function isMistakenForTrue({ getText, outcome }: Query): boolean {
+  if (typeof outcome === 'string' || outcome.status === 'rejected') return false;
+  const { value } = outcome;
   // A nested transaction without a result is no missing row.
   return Object(value) !== value && (value !== undefined || getText !== null);
 }
