@@ -35,6 +35,24 @@ test('addAll stores nothing after a job that is too large, and names its size (Q
   expect(await queue.waiting()).toMatchObject([{ value: 'first' }]);
 });
 
+test('the timeout of addAll limits the wait for each job, but not for the generator', async () => {
+  const { store, client, clock } = startVirtualStore();
+  const queue = store.queue('a');
+  async function* slowJobs() {
+    yield { value: 1 };
+    await clock.sleep(10_000);
+    yield { value: 2 };
+  }
+  expect(await queue.addAll(slowJobs(), { timeout: '1s' })).toBe(2);
+  await expect(queue.addAll([], { timeout: -1 })).rejects.toMatchObject({ code: 'Misused' });
+  client.maxLatencyMs = 1_000;
+  await expect(queue.addAll([{ value: 3 }], { timeout: 1 })).rejects.toMatchObject({
+    code: 'Timeout',
+    outcome: 'unknown',
+  });
+  expect(await queue.addAll([{ value: 4 }])).toBe(1);
+});
+
 test('a value that JSON would empty is rejected or reported with its path', async () => {
   const { store, warnings } = startVirtualStore();
   const queue = store.queue('a');

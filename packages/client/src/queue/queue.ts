@@ -118,13 +118,13 @@ class StoredQueue<T> implements Queue<T> {
     if (typeof jobs !== 'object' || !(Symbol.iterator in Object(jobs) || Symbol.asyncIterator in Object(jobs))) {
       throw argumentTypeError('The first argument of addAll', jobs, 'an iterable of jobs', usage);
     }
-    checkOptions('addAll', options, ['signal']);
+    checkOptions('addAll', options, ['signal', 'timeout']);
     let sentCount = 0;
     return addAll(jobs, options.signal, (job, bulk) => {
       if (!('value' in Object(job))) throw argumentTypeError('Each job', job, 'an object with the field value', usage);
       const { value, ...jobOptions } = job;
       span?.setJobCount(++sentCount);
-      return this.#startAdd(value, jobOptions, bulk);
+      return this.#startAdd(value, { timeout: options.timeout, ...jobOptions }, bulk);
     });
   }
 

@@ -240,12 +240,10 @@ export interface Queue<T> {
   add(value: T, options?: AddOptions): Promise<{ readonly id: string; readonly isNew: boolean }>;
   /**
    * Adds any number of jobs, with backpressure: it reads `jobs` only as fast as the store accepts them. Resolves with
-   * the number of new jobs. After an error, some jobs may have been stored.
+   * the number of new jobs. After an error, some jobs may have been stored. `timeout` applies to each job, from the
+   * moment it is read.
    */
-  addAll(
-    jobs: Iterable<NewJob<T>> | AsyncIterable<NewJob<T>>,
-    options?: { readonly signal?: AbortSignal | undefined },
-  ): Promise<number>;
+  addAll(jobs: Iterable<NewJob<T>> | AsyncIterable<NewJob<T>>, options?: RequestOptions): Promise<number>;
   /**
    * Claims jobs and runs `handler` for each, at least once. A job is acked when the handler returns, and retried if it
    * throws.
