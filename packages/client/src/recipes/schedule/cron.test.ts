@@ -84,6 +84,43 @@ test.each<ScheduleTimes>([
   expect(runs).toEqual(['01-02T13:00']);
 });
 
+test.each<[ScheduleTimes, ScheduleTimes, string[]]>([
+  [{ cron: '0 8 * * *' }, { cron: '0 8,20 * * *' }, ['01-01T08:00:00']],
+  [{ cron: '0 8,9,10,11 * * *' }, { cron: '30 7 * * *' }, []],
+  [{ cron: '0 8,10,11 * * *' }, { cron: '0 9,10,11 * * *' }, ['01-01T10:00:00']],
+  [{ cron: '0 8 * * *' }, { cron: '0 9 * * *' }, []],
+  [{ cron: '0 8 * * *' }, { cron: '0 9 * * *', timeZone: 'Europe/Amsterdam' }, ['01-01T08:00:00']],
+  [{ cron: '0 9 * * *' }, { cron: '0 9 * * *', timeZone: 'Europe/Amsterdam' }, []],
+  [{ cron: '@hourly', timeZone: 'Asia/Tokyo' }, { cron: '0 * * * *' }, ['01-01T08:00:00']],
+  [{ cron: '0 0 8 * * * 2029' }, { cron: '0 8 * * *' }, []],
+  [{ every: '1h' }, { cron: '0 8 * * *' }, ['01-01T08:00:00']],
+  [{ every: '1h' }, { cron: '0 20 * * *' }, []],
+  [{ every: '1h' }, { every: '4h' }, ['01-01T11:00:00']],
+  [{ cron: '0 8 * * *' }, { every: '4h' }, ['01-01T11:00:00']],
+  // The comparison gives up, and keeps the earliest missed run.
+  [{ cron: '0-58/2 * 8 * * *' }, { cron: '1-59/2 * 8 * * *' }, ['01-01T08:00:01']],
+])('a change from %j to %j during an outage catches up on %j', async (oldTimes, newTimes, expected) => {
+  const { start, dueTimes } = scheduleAt('2030-01-01T07:00Z', newTimes);
+  const oldProcess = start(0, oldTimes);
+  await clock.sleep(HOUR / 4);
+  await oldProcess.store.close();
+  dueTimes.length = 0;
+  await clock.sleep(4 * HOUR);
+  start();
+  await clock.sleep(HOUR / 2);
+  expect(dueTimes).toEqual(expected);
+});
+
+test('a changed pattern does not repeat a run in a process whose clock is behind', async () => {
+  const { start, dueTimes } = scheduleAt('2030-01-01T07:00Z', { cron: '0 8,20 * * *' });
+  const oldProcess = start(0, { cron: '0 8 * * *' });
+  await clock.sleep(1.1 * HOUR);
+  await oldProcess.store.close();
+  start(-HOUR / 2);
+  await clock.sleep(13 * HOUR);
+  expect(dueTimes).toEqual(['01-01T08:00:00', '01-01T20:00:00']);
+});
+
 test('a schedule stored by an older version catches up on its missed run', async () => {
   const { start, runs } = scheduleAt('2030-01-01T09:00Z', { cron: '0 8 * * *' });
   const { store, completion } = start(0, {} as ScheduleTimes);

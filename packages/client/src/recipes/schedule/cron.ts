@@ -12,19 +12,18 @@ const CLOCK_CHECK_MS = 60_000;
  * ignored, unless the next occurrence by this process's clock is the one that ran last.
  */
 const MAX_CLOCK_SKEW_MS = 3_600_000;
+/** Bounds the search for a time that two patterns share, which blocks the event loop. */
+const MAX_COMPARED_OCCURRENCES = 1_000;
+
+type NextRunAfter = (ms: number) => number;
 
 export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
-  const [zone, cron] = [parseZone(timeZone), parsePattern(pattern)];
-  // Do not let the Croner library convert time zones: it handles daylight saving time correctly only for patterns with
-  // one run a day.
-  const nextRunAfter = (ms: number): number => {
-    const localMs = nextLocalOccurrence(cron, zone.latestLocalTime(ms));
-    return Number.isFinite(localMs) ? zone.firstInstant(localMs) : localMs;
-  };
+  const nextRunAfter = parseOccurrences(pattern, timeZone);
   return {
     definition: `${pattern.trim().split(/\s+/).join(' ')} ${timeZone}`,
     startsImmediately: false,
     msUntilNextRun: (nowMs) => nextRunAfter(nowMs) - nowMs,
+    findSharedDueMs: (...input) => findSharedDueMs(nextRunAfter, ...input),
     waitUntilDue: async (lastRunMs, clock, signal) => {
       const nowMs = clock.wallMs();
       const isIgnored = lastRunMs > nowMs + MAX_CLOCK_SKEW_MS && nextRunAfter(nextRunAfter(nowMs)) <= lastRunMs;
@@ -37,6 +36,50 @@ export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
       return dueMs;
     },
   };
+}
+
+function parseOccurrences(pattern: string, timeZone: string): NextRunAfter {
+  const zone = parseZone(timeZone);
+  const cron = parsePattern(pattern);
+  // Do not let the Croner library convert time zones: it handles daylight saving time correctly only for patterns with
+  // one run a day.
+  return (ms) => {
+    const localMs = nextLocalOccurrence(cron, zone.latestLocalTime(ms));
+    return Number.isFinite(localMs) ? zone.firstInstant(localMs) : localMs;
+  };
+}
+
+/** Returns null for an interval, and for a pattern or time zone that only another process's version can parse. */
+function parseDefinition(definition: string): NextRunAfter | null {
+  const spaceIndex = definition.lastIndexOf(' ');
+  try {
+    return spaceIndex < 0 ? null : parseOccurrences(definition.slice(0, spaceIndex), definition.slice(spaceIndex + 1));
+  } catch {
+    return null;
+  }
+}
+
+/** Implements `findSharedDueMs`. If in doubt, it keeps the earliest missed run, as an unchanged schedule does. */
+function findSharedDueMs(
+  nextRunAfter: NextRunAfter,
+  formerDefinition: string,
+  lastRunMs: number,
+  nowMs: number,
+): number | null {
+  const earliestMs = nextRunAfter(lastRunMs);
+  // An interval has no fixed times. It stays due once it has elapsed. For a pattern, the sum is NaN.
+  if (earliestMs > nowMs || lastRunMs + Number(formerDefinition) > nowMs) return null;
+  const formerRunAfter = parseDefinition(formerDefinition);
+  if (formerRunAfter === null) return earliestMs;
+  let dueMs = earliestMs;
+  for (let count = 0; count < MAX_COMPARED_OCCURRENCES; count++) {
+    const formerMs = formerRunAfter(dueMs - 1);
+    if (formerMs === dueMs) return dueMs;
+    if (formerMs > nowMs) return null;
+    dueMs = nextRunAfter(formerMs - 1);
+    if (dueMs > nowMs) return null;
+  }
+  return earliestMs;
 }
 
 /** Returns infinity if the pattern has no further occurrence, which can happen if it names a year. */

@@ -77,7 +77,7 @@ export async function schedule(
 
 /** When a schedule runs. */
 export interface Timetable {
-  /** A fingerprint of the timing options, used to detect that a schedule was redefined. */
+  /** The timing options as stored: the interval in milliseconds, or the cron pattern followed by its time zone. */
   readonly definition: string;
   /** Whether a new schedule runs immediately. */
   readonly startsImmediately: boolean;
@@ -85,6 +85,11 @@ export interface Timetable {
   waitUntilDue(lastRunMs: number, clock: Clock, signal: AbortSignal): Promise<number>;
   /** Returns the time until the next run, assuming that a run starts now. */
   msUntilNextRun(nowMs: number): number;
+  /**
+   * Returns the earliest run since the last that is due by now under both this and the former definition, or null. An
+   * interval lacks this function, because it counts from the last run under any definition.
+   */
+  readonly findSharedDueMs?: (formerDefinition: string, lastRunMs: number, nowMs: number) => number | null;
 }
 
 async function createTimetable({ every, cron, timeZone }: Options): Promise<Timetable> {
@@ -149,10 +154,7 @@ class ScheduleRunner {
     while (!signal.aborted) {
       const { lastRunMs, details } = await this.#readState(signal);
       if (lastRunMs === null ? !startsImmediately : details?.definition !== definition) {
-        // A new or changed cron pattern takes effect now, so its past occurrences do not count as missed runs.
-        const isRedefined = details !== null && lastRunMs !== UNFINISHED && !startsImmediately;
-        const baselineMs = lastRunMs === null || isRedefined ? clock.wallMs() : lastRunMs;
-        if (!(await this.#writeState(term, baselineMs, details ?? {}))) await this.#waitAfterLostTerm(signal);
+        if (!(await this.#install(term, lastRunMs, details))) await this.#waitAfterLostTerm(signal);
         continue;
       }
       const isUnfinished = lastRunMs === null || !(lastRunMs > UNFINISHED);
@@ -180,6 +182,22 @@ class ScheduleRunner {
       else if (await this.#run(term, dueMs)) await this.#recordCompletion(term, startedMs, attempt);
       else return void (await this.#writeState(term, UNFINISHED, { dueMs }, term.leaseLostSignal));
     }
+  }
+
+  /**
+   * Stores a new or changed definition. A cron pattern takes effect now, so its past occurrences count as missed only
+   * if the former definition was due too. Returns false if leadership was lost.
+   */
+  #install(term: Ownership, lastRunMs: number | null, details: ScheduleDetails | null): Promise<boolean> {
+    const nowMs = this.#context.clock.wallMs();
+    if (lastRunMs === null) return this.#writeState(term, nowMs, details ?? {});
+    const { findSharedDueMs } = this.#timetable;
+    if (findSharedDueMs === undefined || details === null || lastRunMs === UNFINISHED)
+      return this.#writeState(term, lastRunMs, details ?? {});
+    const dueMs = findSharedDueMs(details.definition, lastRunMs, nowMs);
+    if (dueMs !== null) return this.#writeState(term, UNFINISHED, { dueMs });
+    // Moving the last run back to a clock that is behind would repeat that run.
+    return this.#writeState(term, Math.max(lastRunMs, nowMs), {});
   }
 
   /** A completed run counts even if the schedule was stopped or the lease lost, unless another attempt has begun. */
