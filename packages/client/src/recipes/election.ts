@@ -29,6 +29,8 @@ export async function lead(
 
 interface CampaignOptions extends Pick<AcquireOptions, 'ttlMs' | 'value' | 'allowsUnleasedKeys'> {
   readonly signal: AbortSignal | undefined;
+  /** Whether `signal` only ends the campaign, without aborting the signal of a term that has begun. */
+  readonly graceful?: boolean | undefined;
 }
 
 /** Implements `lead`, without validating the arguments. The recipe for scheduled tasks calls this function directly. */
@@ -36,12 +38,13 @@ export async function campaign(
   context: RecipeContext,
   name: string,
   work: (term: Ownership) => unknown,
-  { signal, ...options }: CampaignOptions,
+  { signal, graceful = false, ...options }: CampaignOptions,
 ): Promise<void> {
   const stopController = new LinkedController(context.closeSignal, signal);
   try {
     while (!stopController.signal.aborted) {
-      const acquireOptions = { ...options, signal: stopController.signal, ownershipSignal: stopController.signal };
+      const ownershipSignal = graceful ? undefined : stopController.signal;
+      const acquireOptions = { ...options, signal: stopController.signal, ownershipSignal };
       const term = await acquire(asLongRunning(context), name, acquireOptions);
       if (await trackPendingWork(context, serveTerm(term, work, stopController.signal))) return;
     }

@@ -526,6 +526,8 @@ export interface Store extends BasicStore, AsyncDisposable {
     work: (run: ScheduledRun) => unknown,
     options: ScheduleTimes & {
       readonly signal?: AbortSignal | undefined;
+      /** Whether `signal` lets a run finish, as in a queue's `work`, instead of aborting `run.signal`. Default: false. */
+      readonly graceful?: boolean | undefined;
       readonly ttl?: Duration | undefined;
       readonly onError?: ((error: unknown) => void) | undefined;
     },

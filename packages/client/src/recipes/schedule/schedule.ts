@@ -53,17 +53,22 @@ export async function schedule(
   checkOptions('schedule', options, ['every', 'signal', 'ttl', 'onError'], {
     cron: requireType('string'),
     timeZone: requireType('string'),
+    graceful: requireType('boolean'),
   });
-  const { signal, ttl = DEFAULT_TTL_MS, onError = (error) => warnRunFailed(name, error) } = options;
+  const { signal, graceful, ttl = DEFAULT_TTL_MS, onError = (error) => warnRunFailed(name, error) } = options;
   const ttlMs = toMilliseconds(ttl, 'The option ttl of schedule');
   const timetable = await createTimetable(options);
   const report = (error: unknown): void => callListenerSafely('onError of schedule', () => onError(error));
   const runner = new ScheduleRunner(asLongRunning(context), `schedules/${name}`, timetable, work, report);
   const stopController = new LinkedController(context.closeSignal, signal);
+  const serve = (term: Ownership): Promise<void> => {
+    const waitController = new LinkedController(stopController.signal, term.signal);
+    return runner.serve(term, waitController.signal).finally(() => waitController.release());
+  };
   try {
     while (!stopController.signal.aborted) {
-      const acquireOptions = { signal: stopController.signal, ttlMs, value: '', allowsUnleasedKeys: true };
-      await campaign(context, runner.key, (term) => runner.serve(term), acquireOptions);
+      const campaignOptions = { signal: stopController.signal, graceful, ttlMs, value: '', allowsUnleasedKeys: true };
+      await campaign(context, runner.key, serve, campaignOptions);
       if (runner.hasSteppedDown) continue;
       if (runner.failure === null) return;
       report(runner.failure.error);
@@ -143,10 +148,12 @@ class ScheduleRunner {
     this.#work = work;
   }
 
-  /** Runs the schedule during one leadership term. Returns when it is over, a run has failed, or to step down. */
-  async serve(term: Ownership): Promise<void> {
+  /**
+   * Runs the schedule during one leadership term. Returns when it is over, a run has failed, or to step down. After
+   * `signal` has aborted, no run starts. Only the term's own signal interrupts a run.
+   */
+  async serve(term: Ownership, signal: AbortSignal): Promise<void> {
     const { clock } = this.#context;
-    const { signal } = term;
     const { definition, startsImmediately } = this.#timetable;
     this.failure = null;
     this.hasSteppedDown = false;
@@ -175,6 +182,7 @@ class ScheduleRunner {
       const dueMs = isUnfinished
         ? (details?.dueMs ?? clock.wallMs())
         : await this.#timetable.waitUntilDue(lastRunMs, clock, signal);
+      if (signal.aborted) return;
       // An unfinished run may have become due by a clock that is ahead of this one.
       const startedMs = Math.max(dueMs, clock.wallMs());
       const attempt = { dueMs, lostAttempts: lostAttempts + 1, token: term.token };
