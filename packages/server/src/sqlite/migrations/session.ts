@@ -13,6 +13,8 @@ import {
   UPDATE_SEQUENCE_SQL,
   unguardInternalTables,
 } from '../sql/internal-tables.ts';
+import { parseTransactionControl } from '../sql/rules.ts';
+import { leadingWords } from '../sql/tokens.ts';
 import type { BoundStatement, SQLOutputValue, Statement, StatementResult } from '../sql/types.ts';
 import { AffectedTables } from './affected-tables.ts';
 
@@ -23,6 +25,12 @@ const EXCERPT_LENGTH = 120;
 export class MigrationSession {
   readonly #database: DatabaseSync;
   readonly #affectedTables: AffectedTables;
+  /**
+   * A migration whose first transaction control is COMMIT was written for a migrator that wraps it in a transaction,
+   * such as Drizzle's. The session then supplies that migrator's BEGIN and its last COMMIT. It supplies no BEGIN for a
+   * ROLLBACK, which therefore fails: the earlier statements cannot be undone any more.
+   */
+  #firstControl: ReturnType<typeof parseTransactionControl> = null;
 
   constructor(shadowPath: string) {
     // With foreign keys on, dropping a table in order to rebuild it would delete the rows that refer to it.
@@ -36,7 +44,7 @@ export class MigrationSession {
 
   exec(statements: readonly string[]): void {
     for (const text of statements) {
-      this.#affectedTables.onStatement(text);
+      this.#beforeStatement(text);
       try {
         this.#database.exec(text);
       } catch (error) {
@@ -57,8 +65,15 @@ export class MigrationSession {
       prepared.setReturnArrays(true);
       return prepared as unknown as Statement<SQLOutputValue[]>;
     };
-    this.#affectedTables.onStatement(statement.text);
+    this.#beforeStatement(statement.text);
     return executeStatement({ prepare }, statement);
+  }
+
+  #beforeStatement(text: string): void {
+    this.#affectedTables.onStatement(text);
+    if (this.#firstControl !== null) return;
+    this.#firstControl = parseTransactionControl(leadingWords(text, 5));
+    if (this.#firstControl === 'commit' && !isInTransaction(this.#database)) this.#database.exec('begin');
   }
 
   /**
@@ -66,6 +81,7 @@ export class MigrationSession {
    * did not already have. The messages are fragments: the caller prefixes them with "The migration NAME failed".
    */
   check(originalPath: string): void {
+    if (this.#firstControl === 'commit' && isInTransaction(this.#database)) this.#database.exec('commit');
     if (isInTransaction(this.#database)) {
       throw Object.assign(new Error('it begins a transaction, and does not commit it. Add COMMIT.'), {
         code: 'MigrationRefused',

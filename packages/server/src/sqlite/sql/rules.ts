@@ -50,8 +50,7 @@ export function checkStatement(text: string, context: SqlContext): StatementKind
     );
   }
   if (verb === 'vacuum' && head.includes('into')) reject('VACUUM INTO is not supported. Use db.backup().');
-  const isTransactionControl =
-    ['begin', 'commit', 'end'].includes(verb) || (verb === 'rollback' && !head.includes('to'));
+  const isTransactionControl = parseTransactionControl(head) !== null;
   const isWrite =
     SCHEMA_VERBS.has(verb) || ['savepoint', 'release', 'rollback', 'analyze', 'reindex', 'vacuum'].includes(verb);
   if (context === 'read' && (isWrite || isTransactionControl)) {
@@ -69,6 +68,14 @@ export function checkStatement(text: string, context: SqlContext): StatementKind
       reject(`${verb.toUpperCase()} must not name ${value}: the tables of Polder cannot be changed.`);
   }
   return 'schema';
+}
+
+/** `head` has the leading words of a statement. Savepoints do not count as transaction control. */
+export function parseTransactionControl(head: readonly string[]): 'begin' | 'commit' | 'rollback' | null {
+  const [verb] = head;
+  if (verb === 'begin') return 'begin';
+  if (verb === 'commit' || verb === 'end') return 'commit';
+  return verb === 'rollback' && !head.includes('to') ? 'rollback' : null;
 }
 
 export function isReadOnlyPragma(text: string): boolean {
