@@ -3,7 +3,7 @@ import type { DatabaseSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
 import { OperationError } from '../../base/errors.ts';
 import { quoteName } from '../sql/database.ts';
-import { hashSql, hasTable } from '../sql/internal-tables.ts';
+import { hashSql, hasTable, type MigrationRecord } from '../sql/internal-tables.ts';
 import { leadingWords, splitStatements } from '../sql/tokens.ts';
 import { type FolderMigration, readMigrations } from './folder.ts';
 import { type Migration, type MigrationPlan, planMigrations } from './migration.ts';
@@ -32,12 +32,15 @@ export async function planFolder(
     const file = files[index] as FolderMigration;
     const recordingSql = prependRecord(file, table);
     const source = planned.source && toSource(file, isDrizzle ? recordingSql : file.sql);
+    // A journal lists its files, so none is unsupported.
+    const extraRecords = file.when === undefined ? [toCheckedRecord(file.name)] : [];
     // 0.3.0 recorded the digest of the longer text.
-    return { ...planned, source, formerDigest: hashSql(recordingSql) };
+    return { ...planned, source, extraRecords, formerDigest: hashSql(recordingSql) };
   });
   return {
     migrations,
     isList: true,
+    findPassedOver: (isRecorded) => findPassedOver(files, isRecorded),
     findAppliedElsewhere(database, isRecorded) {
       const { applied, orphanRows, isSquashed } = matchRows(files, readRows(database, table));
       if (baseline === undefined && isDrizzle)
@@ -55,12 +58,31 @@ export async function planFolder(
   };
 }
 
-/** An ambiguous file fails only if it is due, so that a database that already has it still starts. */
-function toSource({ name, ambiguousComment }: FolderMigration, sql: string): Migration {
-  if (ambiguousComment === undefined) return { name, sql };
-  const problem = `the comment ${JSON.stringify(ambiguousComment)} may begin a down section`;
-  const message = `${problem}. If it does, change it to "-- Down". Otherwise reword it.`;
-  return { name, run: () => Promise.reject(new PolderError('MigrationRefused', message)) };
+/** A refused file fails only if it is due, so that a database that already has it still starts. */
+function toSource({ name, refusal }: FolderMigration, sql: string): Migration {
+  if (refusal === undefined) return { name, sql };
+  return { name, run: () => Promise.reject(new PolderError('MigrationRefused', refusal)) };
+}
+
+/**
+ * The record that no unsupported file was passed over on the way to a migration. It has a digest of its own, so that
+ * no release mistakes it for a vanished function or a renamed migration.
+ */
+function toCheckedRecord(migrationName: string): MigrationRecord {
+  const name = `checked:${migrationName}`;
+  return { name, digest: hashSql(name) };
+}
+
+/**
+ * Returns the unsupported files that a release up to 0.4.0 has passed over, so that its database still starts: those
+ * before a migration that it applied, and those at the end until the folder gets a new migration.
+ */
+function findPassedOver(files: readonly FolderMigration[], isRecorded: (name: string) => boolean): Set<string> {
+  const isUnchecked = ({ name }: FolderMigration): boolean =>
+    isRecorded(name) && !isRecorded(toCheckedRecord(name).name);
+  const isUnchanged = files.every((file) => file.isUnsupported || isUnchecked(file));
+  const passed = isUnchanged ? files : files.slice(0, files.findLastIndex(isUnchecked) + 1);
+  return new Set(passed.filter(({ isUnsupported }) => isUnsupported).map(({ name }) => name));
 }
 
 /** The record comes first, because a comment at the end of the file could swallow it. */

@@ -24,7 +24,9 @@ export interface PendingWork {
 /** Throws `MigrationRefused` if the database contradicts the plan. */
 export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): PendingWork {
   const { database } = machine.reader;
-  const elsewhere = plan.findAppliedElsewhere?.(database, (name) => machine.findMigration(name) !== null);
+  const isRecorded = (name: string): boolean => machine.findMigration(name) !== null;
+  const elsewhere = plan.findAppliedElsewhere?.(database, isRecorded);
+  const passedOver = plan.findPassedOver?.(isRecorded);
   const mayBeRenamed = plan.isList && elsewhere?.isSquashed !== true && machine.unconvertedDatabase === null;
   const vanished = mayBeRenamed ? findVanished(database, plan) : [];
   const vanishedByDigest = Map.groupBy(vanished, ({ digest }) => digest);
@@ -43,6 +45,11 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
       warnings.push({ code: 'MigrationEdited', message });
       continue;
     }
+    if (passedOver?.has(name)) {
+      const message = `${subject} has never run: an earlier version of Polder skipped it. If the database needs it, add it as a new SQL migration. Then move it out of the folder.`;
+      warnings.push({ code: 'MigrationSkipped', message });
+      continue;
+    }
     const formerName = digest === '' ? undefined : vanishedByDigest.get(digest)?.shift()?.name;
     if (formerName !== undefined) {
       records.push({ name: `${RENAMED_PREFIX}${formerName}`, digest: '' });
@@ -55,12 +62,17 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
       const remedy = 'To run it, remove the option baseline. To skip it, set baseline to its name';
       throw new OperationError('MigrationRefused', 'notApplied', `${problem}. ${remedy}.`);
     }
-    if (source === null || formerName !== undefined || elsewhere?.applied.has(name)) records.push({ name, digest });
+    if (source === null || formerName !== undefined || elsewhere?.applied.has(name))
+      records.push(...toRecords(migration));
     else migrations.push(migration);
   }
   const vanishedFunctions = (vanishedByDigest.get('') ?? []).map(({ name }) => name);
   warnings.push(...checkFunctionNames(plan, migrations, vanishedFunctions, elsewhere?.applied ?? new Set()));
   return { records, migrations, warnings };
+}
+
+export function toRecords({ name, digest, extraRecords = [] }: PlannedMigration): MigrationRecord[] {
+  return [{ name, digest }, ...extraRecords];
 }
 
 /** Returns the digest with which the migration is recorded, or null. */

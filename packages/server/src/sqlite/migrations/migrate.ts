@@ -8,7 +8,7 @@ import { lateStatementError } from '../sql/misuse.ts';
 import { checkStatement } from '../sql/rules.ts';
 import { splitStatements } from '../sql/tokens.ts';
 import type { StatementResult } from '../sql/types.ts';
-import { findDigest, findPendingWork } from './history.ts';
+import { findDigest, findPendingWork, toRecords } from './history.ts';
 import type { ExecuteStatement, Migration, MigrationPlan, PlannedMigration } from './migration.ts';
 import type { Rewrite, Rewriter, RunJob } from './rewrite.ts';
 
@@ -33,7 +33,7 @@ function createRewrite(migration: PlannedMigration, source: Migration): Rewrite 
   return {
     name: source.name,
     isAlreadyApplied: (machine) => findDigest(machine, migration) !== null,
-    records: [{ name: migration.name, digest: migration.digest }],
+    records: toRecords(migration),
     applyChanges: async (run, { shadow, replica }) => {
       await run({ type: 'beginMigration', shadowPath: shadow.path });
       try {

@@ -43,6 +43,8 @@ export interface PlannedMigration extends MigrationRecord {
   readonly aliases: readonly string[];
   /** Another digest under which the same SQL may be recorded. */
   readonly formerDigest?: string;
+  /** What to record together with the migration. */
+  readonly extraRecords?: readonly MigrationRecord[];
   /** The migration to run, or null if it is recorded without being run. */
   readonly source: Migration | null;
 }
@@ -56,6 +58,8 @@ export interface MigrationPlan {
   readonly migrations: readonly PlannedMigration[];
   /** Whether the caller has listed its migrations, so that a recorded name that is missing has vanished. */
   readonly isList: boolean;
+  /** Returns the names of the migrations that cannot run, and that an earlier release has skipped without a record. */
+  readonly findPassedOver?: (isRecorded: (name: string) => boolean) => ReadonlySet<string>;
   /** Returns the names of the migrations that another tool has applied, and whether the list was squashed since. */
   readonly findAppliedElsewhere?: (
     database: DatabaseSync,

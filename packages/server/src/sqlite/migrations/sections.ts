@@ -1,10 +1,15 @@
 /** Separates the up section of a migration file from the down section, which undoes it. */
-import { tokenize } from '../sql/tokens.ts';
+import { splitStatements, tokenize } from '../sql/tokens.ts';
 
 export interface UpSection {
   readonly sql: string;
-  /** A comment in `sql` that may or may not begin a down section. */
-  readonly ambiguousComment?: string;
+  /** Why the migration must not run, with the remedy. It continues the sentence "The migration NAME failed: ". */
+  readonly refusal?: string | undefined;
+}
+
+export interface ParsedFile extends UpSection {
+  /** The text of the file's first marker, by which its tool is recognized. */
+  readonly marker?: string | undefined;
 }
 
 interface CommentLine {
@@ -18,29 +23,60 @@ interface CommentLine {
 const TOOL_MARKER = /^(?:migrate:|\+goose\s*|\+migrate\s+)(up|down)\b/i;
 /** The markers of the `sqlite` package and node-pg-migrate. */
 const PLAIN_MARKER = /^(up|down)(?:\s+migration\b|\W*$)/i;
+/** The markers of the `sqlite` package alone. */
+const BARE_MARKER = /^(?:up|down)\W*$/i;
+/** The markers of dbmate and sql-migrate, which allow several up sections. */
+const REPEATABLE_MARKER = /^\+?migrate\b/i;
 /** The `sqlite` package ends a migration at any comment that begins with "down". Authors also invent their own markers. */
-const POSSIBLE_MARKER = /^down\b|^\W*(?:downs?|rollback|undo)\W*$/i;
+const POSSIBLE_MARKER = /^down\b|^\W*(?:downs?|rollback|undo|(?:goose|migrate)\W*down)\W*$/i;
 
 /** `isGenerated` means that the file belongs to drizzle-kit or Prisma, which run all of it, whatever its comments say. */
-export function findUpSection(sql: string, isGenerated: boolean): UpSection {
+export function findUpSection(sql: string, isGenerated: boolean): ParsedFile {
   const comments = findCommentLines(sql);
-  const marker = comments.some(({ text }) => TOOL_MARKER.test(text)) ? TOOL_MARKER : PLAIN_MARKER;
-  const directionOf = ({ text }: CommentLine): string | undefined => marker.exec(text)?.[1]?.toLowerCase();
+  const pattern = comments.some(({ text }) => TOOL_MARKER.test(text)) ? TOOL_MARKER : PLAIN_MARKER;
+  const directionOf = ({ text }: CommentLine): string | undefined => pattern.exec(text)?.[1]?.toLowerCase();
   const hasSections =
-    marker === TOOL_MARKER || comments.some((comment) => comment.isBetweenStatements && directionOf(comment) === 'up');
+    pattern === TOOL_MARKER || comments.some((comment) => comment.isBetweenStatements && directionOf(comment) === 'up');
   if (isGenerated && !hasSections) return { sql };
   // The last statement of a section needs no semicolon.
   const candidates = comments.filter(({ isBetweenStatements }) => hasSections || isBetweenStatements);
   const markers = candidates.filter((comment) => directionOf(comment) !== undefined);
-  if (marker === PLAIN_MARKER && !markers.some((comment) => directionOf(comment) === 'down')) {
-    const ambiguousComment = candidates.find(({ text }) => POSSIBLE_MARKER.test(text))?.text;
-    return ambiguousComment === undefined ? { sql } : { sql, ambiguousComment };
-  }
+  const marker = markers.find(({ text }) => hasSections || BARE_MARKER.test(text))?.text;
+  const preamble = sql.slice(0, markers[0]?.offset);
+  const refusal = isGenerated ? undefined : checkPreamble(preamble, marker);
+  const firstDown = markers.find((comment) => directionOf(comment) === 'down');
+  if (pattern === PLAIN_MARKER && firstDown === undefined)
+    return { sql, marker, refusal: refusal ?? checkComments(candidates, POSSIBLE_MARKER) };
   // The down section may come first, and dbmate allows several pairs.
   const upSections = markers.map((comment, index) =>
     directionOf(comment) === 'up' ? sql.slice(comment.offset, markers[index + 1]?.offset) : '',
   );
-  return { sql: sql.slice(0, markers[0]?.offset) + upSections.join('') };
+  const upComments = candidates.filter(({ offset }) => offset < (firstDown?.offset ?? 0));
+  return {
+    sql: preamble + upSections.join(''),
+    marker,
+    refusal:
+      refusal ??
+      checkRepeatedUp(markers.map(directionOf), marker) ??
+      (BARE_MARKER.test(marker ?? '') ? checkComments(upComments, /^down\b/i) : undefined),
+  };
+}
+
+/** Only the `sqlite` package runs what precedes its marker. The other tools ignore it, or fail. */
+function checkPreamble(preamble: string, marker: string | undefined): string | undefined {
+  if (marker === undefined || BARE_MARKER.test(marker) || splitStatements(preamble).length === 0) return undefined;
+  return `the tool that reads ${JSON.stringify(marker)} does not run the SQL before that marker. Move it into the up section, or delete it.`;
+}
+
+function checkRepeatedUp(directions: readonly (string | undefined)[], marker = ''): string | undefined {
+  if (REPEATABLE_MARKER.test(marker) || !/up.*down.*up/.test(directions.join())) return undefined;
+  return 'a second up marker follows its down section, and its tool would not run what follows. Merge the up sections, or reword the comment.';
+}
+
+function checkComments(comments: readonly CommentLine[], possibleMarker: RegExp): string | undefined {
+  const comment = comments.find(({ text }) => possibleMarker.test(text));
+  if (comment === undefined) return undefined;
+  return `the comment ${JSON.stringify(comment.text)} may begin a down section. If it does, change it to "-- Down". Otherwise reword it.`;
 }
 
 /** Returns the comments that have a line to themselves, outside strings and parentheses. */
