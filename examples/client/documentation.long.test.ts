@@ -81,7 +81,8 @@ it('the samples in the guides to the store, locks and services compile and behav
 });
 
 it('the samples for queues and schedules compile and behave as documented', async () => {
-  const [jobsSample = '', rateLimitSample = '', renderSample, poolSample, scheduleSample = '', ...others] =
+  // The second sample has its own test, outbox.long.test.ts.
+  const [jobsSample = '', , rateLimitSample = '', renderSample, poolSample, scheduleSample = '', ...others] =
     await readSamples('guides/queues', 'guides/schedules');
   const [pageSample = '', metricsSample = '', ...rest] = await readSamples('operations/queue-page');
   expect([...others, ...rest]).toEqual([]);
