@@ -51,9 +51,11 @@ export function findUpSection(sql: string, isGenerated: boolean): ParsedFile {
   const upSections = markers.map((comment, index) =>
     directionOf(comment) === 'up' ? sql.slice(comment.offset, markers[index + 1]?.offset) : '',
   );
+  const upSql = preamble + upSections.join('');
+  if (isGenerated && pattern === PLAIN_MARKER) return { sql: upSql, refusal: checkGenerated(sql, upSql) };
   const upComments = candidates.filter(({ offset }) => offset < (firstDown?.offset ?? 0));
   return {
-    sql: preamble + upSections.join(''),
+    sql: upSql,
     marker,
     refusal:
       refusal ??
@@ -66,6 +68,11 @@ export function findUpSection(sql: string, isGenerated: boolean): ParsedFile {
 function checkPreamble(preamble: string, marker: string | undefined): string | undefined {
   if (marker === undefined || BARE_MARKER.test(marker) || splitStatements(preamble).length === 0) return undefined;
   return `the tool that reads ${JSON.stringify(marker)} does not run the SQL before that marker. Move it into the up section, or delete it.`;
+}
+
+function checkGenerated(sql: string, upSql: string): string | undefined {
+  if (splitStatements(sql).length === splitStatements(upSql).length) return undefined;
+  return 'drizzle-kit and Prisma would also run the SQL below its down comment. Delete that SQL, or reword the comment.';
 }
 
 function checkRepeatedUp(directions: readonly (string | undefined)[], marker = ''): string | undefined {

@@ -52,6 +52,7 @@ it.each<[string, Files, RegExp]>([
   ),
   ['2_a', { '1_a/up.sql': '', '2_a/up.js': '' }, /folder with up\.sql/],
   ['2_a', { 'migration_lock.toml': '', '1_a/migration.sql': '', '2_a/migration.ts': '' }, /with migration\.sql/],
+  ['1_a', { '1_a/migration.sql': `-- Up\n${log('up')}-- Down\n${log('down')}` }, /would also run/],
   ['next/V2__a.sql', { 'V1__a.sql': '', 'next/V2__a.sql': '' }, /top-level/],
   ['1_a', { '1_a.sql': `${GOOSE}-- +goose ENVSUB ON\n${log('${ADMIN}')}` }, /environment variables/],
   ['1_a', { '1_a.sql': `-- +goose envsub on\n${GOOSE}${log('$ADMIN')}` }, /environment variables/],
