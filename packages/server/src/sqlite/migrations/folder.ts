@@ -84,8 +84,8 @@ export async function readMigrations(path: string | URL): Promise<FolderMigratio
   if (layout !== 'journal') all.sort(layout === 'migration.sql' ? byName : byNaturalOrder);
   all.sort((a, b) => tool?.compare?.(basename(a.fileName), basename(b.fileName)) ?? 0);
   return all.map((file) => {
-    const { fileName, marker, ...migration } = file;
-    return { ...migration, refusal: file.refusal ?? checkFile(tool, file, all) };
+    const { name, when, sql, isUnsupported, refusal = checkFile(tool, file, all) } = file;
+    return { name, when, sql, isUnsupported, refusal };
   });
 }
 

@@ -46,8 +46,8 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
       continue;
     }
     if (passedOver?.has(name)) {
-      const message = `${subject} has never run: an earlier version of Polder skipped it. If the database needs it, add it as a new SQL migration. Then move it out of the folder.`;
-      warnings.push({ code: 'MigrationSkipped', message });
+      const message = `${subject} cannot run, and an earlier version of Polder has skipped it. If the database needs it, add it as a new SQL migration. Then move it out of the folder.`;
+      if (source !== null) warnings.push({ code: 'MigrationSkipped', message });
       continue;
     }
     const formerName = digest === '' ? undefined : vanishedByDigest.get(digest)?.shift()?.name;

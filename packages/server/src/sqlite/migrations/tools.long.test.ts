@@ -143,8 +143,8 @@ describe('a folder that 0.4.0 has applied', () => {
     const files = { '1_a.sql': log('1'), '3_a.sql': log('3') };
     await db.migrate(toList(files));
     const folder = writeFiles({ ...files, '2_a.go': '', '4_a.go': '' });
-    await db.migrateFolder(folder);
-    expect(listWarnings()).toEqual(['MigrationSkipped', 'MigrationSkipped']);
+    await db.migrateFolder(folder, { baseline: '3_a' });
+    expect(listWarnings()).toEqual(['MigrationSkipped']);
     writeFiles({ '5_a.sql': log('5') }, folder);
     await expect(db.migrateFolder(folder)).rejects.toMatchObject(refusalOf('4_a.go'));
     rmSync(join(folder, '4_a.go'));
