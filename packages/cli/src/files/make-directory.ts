@@ -1,5 +1,6 @@
-import { closeSync, existsSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { syncDirectorySync } from '@polder/server/internal';
 
 /**
  * Creates a directory and its parents durably (with fsync). On some file systems, such as /proc, mkdir fails with
@@ -16,20 +17,10 @@ export function makeDirectory(path: string, mode = 0o777): void {
     // Another process may have created the directory first.
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
   }
-  syncDirectory(parent);
-}
-
-function syncDirectory(path: string): void {
-  let fd: number;
   try {
-    fd = openSync(path, 'r');
-  } catch {
-    // Skip the sync: Windows cannot open directories, and elsewhere this user may lack read permission.
-    return;
-  }
-  try {
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
+    syncDirectorySync(parent);
+  } catch (error) {
+    // A user who may write to the parent but not read it cannot sync it.
+    if ((error as NodeJS.ErrnoException).syscall !== 'open') throw error;
   }
 }

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { RoomChecker, withTemporaryFile } from '@polder/server/internal';
+import { RoomChecker, syncDirectory, withTemporaryFile } from '@polder/server/internal';
 import { createMemberClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, isLeader } from '../cluster/member-http.ts';
@@ -108,15 +108,4 @@ async function streamToFile(url: string, tempPath: string, signal: AbortSignal, 
     await handle.close();
   }
   return `${hash.digest('hex')}`;
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  // Windows cannot sync a directory that is open for reading.
-  if (process.platform === 'win32') return;
-  const handle = await open(path === '' ? '.' : path);
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
 }

@@ -2,6 +2,7 @@
 import { closeSync, fsyncSync, openSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { type FileSystem, realFileSystem } from './file-system.ts';
+import { isDenied } from './windows-file-system.ts';
 
 export async function syncDirectory(path: string, fileSystem: FileSystem = realFileSystem): Promise<void> {
   const directory = await fileSystem.open(path, 'directory');
@@ -24,12 +25,15 @@ export async function syncFile(path: string): Promise<void> {
 
 /** The blocking variant of `syncDirectory`, for small files that must be durable before the current tick ends. */
 export function syncDirectorySync(path: string): void {
-  // Windows cannot open directories and does not need this.
-  if (process.platform === 'win32') return;
-  const directory = openSync(path, 'r');
+  // Windows syncs only a directory that is open for writing, and may deny that. See `WindowsDirectory`.
+  const isWindows = process.platform === 'win32';
+  let directory: number | undefined;
   try {
+    directory = openSync(path, isWindows ? 'r+' : 'r');
     fsyncSync(directory);
+  } catch (error) {
+    if (!isWindows || !isDenied(error as NodeJS.ErrnoException)) throw error;
   } finally {
-    closeSync(directory);
+    if (directory !== undefined) closeSync(directory);
   }
 }

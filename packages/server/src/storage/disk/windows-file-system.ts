@@ -114,7 +114,7 @@ async function openDirectory({ open }: FsFunctions, path: string): Promise<FileH
   }
 }
 
-function isDenied({ code = '' }: NodeJS.ErrnoException): boolean {
+export function isDenied({ code = '' }: NodeJS.ErrnoException): boolean {
   return ['EPERM', 'EACCES', 'EISDIR', 'EINVAL', 'ENOTSUP'].includes(code);
 }
 
