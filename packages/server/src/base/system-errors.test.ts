@@ -1,4 +1,5 @@
 import { constants } from 'node:os';
+import { stubPlatform } from '@polder/test-support/platform';
 import { expect, test, vi } from 'vitest';
 import { classifyError, retryReadSync, toStoreFailure } from './system-errors.ts';
 
@@ -18,6 +19,19 @@ test.each([
   [{ code: 'InsufficientFunds' }, null],
 ])('%j is classified as %s', (fields, expected) => {
   expect(classifyError(errorWith(fields))).toBe(expected);
+});
+
+test.each([
+  ['ERROR_DISK_FULL', 112, 'noSpace'],
+  ['ERROR_HANDLE_DISK_FULL', 39, 'noSpace'],
+  ['ERROR_DISK_QUOTA_EXCEEDED', 1295, 'noSpace'],
+  ['ERROR_TOO_MANY_OPEN_FILES', 4, 'noResources'],
+  ['ERROR_COMMITMENT_LIMIT', 1455, 'noResources'],
+  ['ERROR_CRC, which has the number of ENFILE', 23, 'other'],
+  ['ERROR_BAD_LENGTH, which has the number of EMFILE', 24, null],
+])('on Windows, LMDB’s %s (%i) is classified as %s', (_, code, expected) => {
+  stubPlatform('win32');
+  expect(classifyError(errorWith({ code }))).toBe(expected);
 });
 
 test('a sync that lacked space is not reported as retryable', () => {

@@ -16,6 +16,24 @@ const SQLITE_CODES: Readonly<Record<number, string>> = {
   1290: 'SQLITE_IOERR_DIR_FSYNC',
 };
 const ERRNO_NAMES = new Map(Object.entries(constants.errno).map(([name, errno]) => [errno, name]));
+/**
+ * On Windows, LMDB reports the result of `GetLastError`, and a few errno values of its own. This table names those that
+ * `classifySystemError` distinguishes.
+ */
+const WINDOWS_ERROR_NAMES: Readonly<Record<number, string>> = {
+  4: 'EMFILE', // ERROR_TOO_MANY_OPEN_FILES
+  8: 'ENOMEM', // ERROR_NOT_ENOUGH_MEMORY
+  12: 'ENOMEM', // errno
+  14: 'ENOMEM', // ERROR_OUTOFMEMORY
+  23: 'EIO', // ERROR_CRC
+  28: 'ENOSPC', // errno
+  39: 'ENOSPC', // ERROR_HANDLE_DISK_FULL
+  112: 'ENOSPC', // ERROR_DISK_FULL
+  1117: 'EIO', // ERROR_IO_DEVICE
+  1295: 'EDQUOT', // ERROR_DISK_QUOTA_EXCEEDED
+  1450: 'ENOMEM', // ERROR_NO_SYSTEM_RESOURCES
+  1455: 'ENOMEM', // ERROR_COMMITMENT_LIMIT
+};
 /** Bounds the search, because causes may form a cycle. */
 const MAX_CAUSE_DEPTH = 8;
 
@@ -37,8 +55,8 @@ interface SystemError {
 
 function readSystemCode({ code, errno, errcode, syscall }: ErrorFields): string | undefined {
   if (typeof errcode === 'number') return SQLITE_CODES[errcode] ?? SQLITE_CODES[errcode & 0xff];
-  // LMDB reports errno as a number.
-  if (typeof code === 'number') return ERRNO_NAMES.get(code);
+  // LMDB reports the system's error as a number.
+  if (typeof code === 'number') return process.platform === 'win32' ? WINDOWS_ERROR_NAMES[code] : ERRNO_NAMES.get(code);
   if (typeof code !== 'string') return undefined;
   if (code === 'Unreadable' || Object.hasOwn(constants.errno, code)) return code;
   // Node has no name for some errors, such as EDQUOT.

@@ -1,3 +1,4 @@
+import { constants } from 'node:os';
 import { ByteWriter } from '@polder/core';
 import { expect, test } from 'vitest';
 import { translateOpenError } from './lmdb-errors.ts';
@@ -10,7 +11,7 @@ test.each([
   ['MDB_INVALID', -30_793, 'ForeignStore'],
   ['MDB_VERSION_MISMATCH', -30_794, 'UnknownFormat'],
   ['ENOSPC', 28, 'DiskFull'],
-  ['EDQUOT', 122, 'DiskFull'],
+  ['EDQUOT', process.platform === 'win32' ? 1295 : constants.errno.EDQUOT, 'DiskFull'],
   ['EACCES', 13, 'DiskError'],
 ])('a store that LMDB cannot open because of %s (%i) is reported as %s', async (_, errno, code) => {
   const cause = Object.assign(new Error('cannot open'), { code: errno });
