@@ -43,6 +43,7 @@ export function toEtcdError(error: unknown, signal: AbortSignal): unknown {
     case 'CorruptCluster':
       return new GrpcError(GrpcCode.dataLoss, 'etcdserver: corrupt cluster', options);
     case 'RootLockedOut':
+    case 'UnsupportedSystem':
       return new GrpcError(GrpcCode.failedPrecondition, error.message, options);
     case 'StateReplaced':
       return new GrpcError(GrpcCode.unavailable, error.message, options);

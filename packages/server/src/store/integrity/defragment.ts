@@ -1,4 +1,5 @@
 import { DurableKvStateMachine, isCorruptStore, type OpenStore } from '@polder/core/kv';
+import { OperationError } from '../../base/errors.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { LmdbEngine } from '../../storage/lmdb-engine.ts';
@@ -8,11 +9,20 @@ const VERIFY_STEP_BYTES = 256 * 1024;
 /** After this timeout, the file is rewritten even if a compaction is not on disk yet. */
 const COMPACTION_TIMEOUT_MS = 60_000;
 
-/** Verifies and rewrites the member's store file, if it has one. Throws the errors of `LmdbEngine.defragment`. */
+/**
+ * Verifies and rewrites the member's store file, if it has one. Throws `UnsupportedSystem` on Windows, and the errors of
+ * `LmdbEngine.defragment`.
+ */
 export async function defragmentStore(host: KvHost, signal: AbortSignal): Promise<void> {
   const { machine, options } = host;
   const store = machine instanceof DurableKvStateMachine ? machine.openStore : null;
   if (store === null || !(store.engine instanceof LmdbEngine)) return;
+  if (process.platform === 'win32') {
+    const message =
+      'Cannot defragment the store, because Windows cannot replace a file that is open. Nothing was changed. ' +
+      'Later writes reuse the free pages. To get a smaller file, replace this member with a new one.';
+    throw new OperationError('UnsupportedSystem', 'notApplied', message);
+  }
   const { engine } = store;
   await withDeadline(options.clock, { signal, timeoutMs: COMPACTION_TIMEOUT_MS }, (deadline) =>
     waitForDurableCompaction(host, store, deadline),
