@@ -5,6 +5,7 @@ import util from 'node:util';
 import type { Clock } from './clock.ts';
 import { parseMode, parsePath } from './files/arguments.ts';
 import type { Files } from './files/files.ts';
+import { getSimulatedPlatform } from './files/host-paths.ts';
 import type { ProgramFiles } from './files/program-files.ts';
 import { type Exports, NotSimulated, notSimulated, stubMethods } from './not-simulated.ts';
 import type { Simulator } from './simulator-global.ts';
@@ -83,10 +84,10 @@ export function createProcess(clock: Clock, files: Files, { file, args, env, pri
 
 /** Returns the constant properties of `process`, and its time functions. */
 function createCommonProperties(clock: Clock) {
-  const { allowedNodeEnvironmentFlags, arch, config, features, platform, release, version, versions } = process;
+  const { allowedNodeEnvironmentFlags, arch, config, features, release, version, versions } = process;
   const returnZero = (): number => 0;
   return {
-    ...{ allowedNodeEnvironmentFlags, arch, config, platform, version },
+    ...{ allowedNodeEnvironmentFlags, arch, config, platform: getSimulatedPlatform(), version },
     ...{ features: { ...features }, release: { ...release }, versions: { ...versions } },
     ...{ argv0: 'node', execArgv: [], execPath: EXECUTABLE, title: 'node' },
     ...{ getegid: returnZero, geteuid: returnZero, getgid: returnZero, getuid: returnZero, getgroups: () => [0] },

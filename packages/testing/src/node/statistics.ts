@@ -1,6 +1,7 @@
 /** Machine and heap statistics for simulated processes. They are constants, so that runs are deterministic. */
 import v8 from 'node:v8';
 import type { Clock } from './clock.ts';
+import { getSimulatedPlatform } from './files/host-paths.ts';
 import { type Exports, stubMethods, withStubs } from './not-simulated.ts';
 
 const MIB = 2 ** 20;
@@ -24,13 +25,15 @@ export function createOsFunctions(clock: Clock): Exports {
     arch: () => process.arch,
     availableParallelism: () => 1,
     cpus,
+    devNull: '/dev/null',
+    EOL: '\n',
     endianness: () => 'LE',
     freemem: () => FREE_MEMORY,
     getPriority: () => 0,
     homedir: () => '/root',
     loadavg: () => [0, 0, 0],
     machine: () => MACHINE,
-    platform: () => process.platform,
+    platform: getSimulatedPlatform,
     release: () => KERNEL.release,
     tmpdir: () => '/tmp',
     totalmem: () => TOTAL_MEMORY,

@@ -1,5 +1,6 @@
 /** Finds the user's own source lines in stack traces. */
 import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import type { SourceLine } from '@polder/core/simulator';
 
 /** The stack depth to capture. Frameworks put dozens of calls between the program and Node. */
@@ -132,7 +133,8 @@ function extractCode(lines: readonly string[]): string {
 
 /** Whether a position is in the build of one of Polder's packages, which may be linked instead of installed. */
 function isLinkedPolder(position: string): boolean {
-  const [, root] = /^(?:file:\/\/)?(.+)[\\/]dist[\\/]/.exec(position) ?? [];
+  const path = position.startsWith('file:') ? fileURLToPath(position) : position;
+  const [, root] = /^(.+)[\\/]dist[\\/]/.exec(path) ?? [];
   return root !== undefined && readLines(`${root}/package.json`).some((line) => /^\s*"name": "@polder\//.test(line));
 }
 

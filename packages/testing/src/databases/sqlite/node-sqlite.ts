@@ -1,8 +1,8 @@
 /** The simulated `node:sqlite` module. */
 
-import { fileURLToPath } from 'node:url';
 import { checkNodeVersion } from '@polder/core/internal';
 import { nodeError } from '../../node/errors.ts';
+import { urlToSimulatedPath } from '../../node/files/host-paths.ts';
 import { type Exports, NotSimulated } from '../../node/not-simulated.ts';
 import { Connection, type FunctionDefinition, OPEN, type Opener, type Statement } from './connection.ts';
 import { toSqlValue, type Value } from './values.ts';
@@ -430,7 +430,7 @@ function parseFunctionDefinition(name: unknown, options: unknown, arity: number)
 
 function parsePath(input: unknown): string {
   let path = input instanceof Uint8Array ? Buffer.from(input).toString() : input;
-  if (input instanceof URL) path = input.search === '' ? fileURLToPath(input) : input.href;
+  if (input instanceof URL) path = input.search === '' ? urlToSimulatedPath(input) : input.href;
   if (typeof path === 'string' && !path.includes('\0')) return path;
   throw invalidArgumentError('path', 'a string, Uint8Array, or URL without null bytes');
 }

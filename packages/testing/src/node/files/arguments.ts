@@ -1,9 +1,9 @@
 /** Parses the arguments of `node:fs` in all their forms, and rejects what Node rejects. */
 import { isUtf8 } from 'node:buffer';
-import { constants } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import { abortError, invalidTypeError, invalidValueError, outOfRangeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
+import { constants } from './constants.ts';
+import { urlToSimulatedPath } from './host-paths.ts';
 
 const { O_APPEND, O_CREAT, O_EXCL, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = constants;
 const INT32_MAX = 2 ** 31 - 1;
@@ -26,7 +26,7 @@ export interface Transfer {
 
 export function parsePath(value: unknown, name = 'path'): string {
   let path = value;
-  if (value instanceof URL) path = fileURLToPath(value);
+  if (value instanceof URL) path = urlToSimulatedPath(value);
   if (value instanceof Uint8Array) {
     if (!isUtf8(value))
       throw new NotSimulated('A file name that is not UTF-8', 'the simulated disk stores names as strings');

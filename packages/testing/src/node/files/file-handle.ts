@@ -1,12 +1,13 @@
 /** `node:fs/promises` and its open files. */
 import { EventEmitter } from 'node:events';
-import { constants, ReadStream, WriteStream } from 'node:fs';
+import { ReadStream, WriteStream } from 'node:fs';
 import { createInterface, type Interface } from 'node:readline';
 import { Readable } from 'node:stream';
 import type { Context } from '../network/context.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
 import { parseOptions, throwIfAborted } from './arguments.ts';
 import { PATH_CALLS } from './calls.ts';
+import { constants } from './constants.ts';
 import type { Files } from './files.ts';
 import { watchEvents } from './watch.ts';
 

@@ -1,10 +1,10 @@
-import { constants } from 'node:fs';
 import { posix } from 'node:path';
 import type { DiskOperation, DiskResult } from '@polder/core';
 import type { SimulatedDisk } from '@polder/core/simulator';
 import type { Host, ReportAction } from '../../runtime/host.ts';
 import { fileError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';
+import { constants } from './constants.ts';
 import { isInside, type ProgramFiles } from './program-files.ts';
 import { type Attributes, type Entry, OverlayTree } from './tree.ts';
 

@@ -6,6 +6,7 @@ import type { Context } from '../network/context.ts';
 import { type Exports, withStubs } from '../not-simulated.ts';
 import { parseOptions, parsePath } from './arguments.ts';
 import { CALLS } from './calls.ts';
+import { constants } from './constants.ts';
 import { FileHandle, normalizeReadArguments } from './file-handle.ts';
 import type { Files } from './files.ts';
 import { Dir } from './stats.ts';
@@ -53,7 +54,7 @@ export function createFsModule(context: Context, files: Files, promises: unknown
   const fs: Record<string, unknown> = withStubs('node:fs', {
     ...calls,
     ...createWatchFunctions(context, files.kernel),
-    ...{ constants: realFs.constants, Dir, Dirent: realFs.Dirent, Stats: realFs.Stats, promises, existsSync },
+    ...{ constants, Dir, Dirent: realFs.Dirent, Stats: realFs.Stats, promises, existsSync },
     exists: Object.assign(
       (path: unknown, callback: unknown) => {
         const done = requireCallback(callback);

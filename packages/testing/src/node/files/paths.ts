@@ -1,4 +1,4 @@
-/** The functions of `node:path` and `node:url` that depend on the working directory. */
+/** The functions of `node:path` and `node:url` that depend on the working directory or on the platform. */
 import path from 'node:path';
 import url from 'node:url';
 import type { Exports } from '../not-simulated.ts';
@@ -13,7 +13,9 @@ export function createPathModule(cwd: () => string): Exports {
 export function createUrlModule(cwd: () => string): Exports {
   const pathToFileURL = (file: string, options?: url.PathToFileUrlOptions): URL => {
     const isRelative = typeof file === 'string' && !file.startsWith('/') && options?.windows !== true;
-    return url.pathToFileURL(isRelative ? path.posix.join(cwd(), file) : file, options);
+    return url.pathToFileURL(isRelative ? path.posix.join(cwd(), file) : file, { windows: options?.windows ?? false });
   };
-  return { ...url, pathToFileURL };
+  const fileURLToPath = (fileUrl: string | URL, options?: url.FileUrlToPathOptions): string =>
+    url.fileURLToPath(fileUrl, { windows: options?.windows ?? false });
+  return { ...url, pathToFileURL, fileURLToPath };
 }

@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { toHostPath, toSimulatedPath } from './host-paths.ts';
 
 /** A file or directory that ships with the program, and is read from the real disk. */
 export interface ProgramFile {
@@ -11,7 +12,8 @@ export interface ProgramFile {
 
 /**
  * A program's read-only view of the real disk. Only the given root directories, their contents and their ancestors are
- * visible. Each result is cached, so every run sees the same files.
+ * visible. Each result is cached, so every run sees the same files. The constructor takes the host's paths, and everything else
+ * uses simulated paths.
  */
 export class ProgramFiles {
   /** The working directory in which the program starts. */
@@ -22,8 +24,8 @@ export class ProgramFiles {
   readonly #listingCache = new Map<string, readonly string[]>();
 
   constructor(startDirectory: string, roots: readonly string[]) {
-    this.startDirectory = startDirectory;
-    this.#roots = [...new Set(roots)];
+    this.startDirectory = toSimulatedPath(startDirectory);
+    this.#roots = [...new Set(roots.map(toSimulatedPath))];
   }
 
   find(path: string): ProgramFile | null {
@@ -36,8 +38,8 @@ export class ProgramFiles {
       ) {
         return { isDirectory: true, size: 0, inode };
       }
-      if (!this.#isInsideRoot(path) || !existsSync(path)) return null;
-      const stats = statSync(path);
+      if (!this.#isInsideRoot(path) || !existsSync(toHostPath(path))) return null;
+      const stats = statSync(toHostPath(path));
       return stats.isFile() || stats.isDirectory()
         ? { isDirectory: stats.isDirectory(), size: stats.size, inode }
         : null;
@@ -45,13 +47,13 @@ export class ProgramFiles {
   }
 
   read(path: string): Uint8Array {
-    return memoize(this.#contentCache, path, () => readFileSync(path));
+    return memoize(this.#contentCache, path, () => readFileSync(toHostPath(path)));
   }
 
   list(path: string): readonly string[] {
     return memoize(this.#listingCache, path, () => [
       ...this.#childrenTowardsRoots(path),
-      ...(this.#isInsideRoot(path) && existsSync(path) ? readdirSync(path) : []),
+      ...(this.#isInsideRoot(path) && existsSync(toHostPath(path)) ? readdirSync(toHostPath(path)) : []),
     ]);
   }
 

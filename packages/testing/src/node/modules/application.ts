@@ -5,6 +5,7 @@ import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { argumentChecks, PolderError } from '@polder/core/base';
 import type { Host } from '../../runtime/host.ts';
+import { toHostPath, toSimulatedPath } from '../files/host-paths.ts';
 import { findPackageRoot, ProgramFiles } from '../files/program-files.ts';
 import type { Connection } from '../network/connection.ts';
 import type { Executable } from '../processes/machine.ts';
@@ -79,12 +80,12 @@ export async function loadApplication(
     preloadedFiles: readonly string[],
     wrap: Harness['wrapLoad'],
   ): Executable => ({
-    file: entry,
+    file: toSimulatedPath(entry),
     programFiles,
     run: (system, host) => {
-      const loader = new Loader(options, system, entry);
+      const loader = new Loader(options, system, toSimulatedPath(entry));
       const load = async (): Promise<void> => {
-        for (const each of [...preloadedFiles, entry]) await loader.run(each);
+        for (const each of [...preloadedFiles, entry]) await loader.run(toSimulatedPath(each));
       };
       return wrap(load, loader, host);
     },
@@ -93,7 +94,7 @@ export async function loadApplication(
   return {
     main: createExecutable(file, preloaded, wrapLoad),
     getExecutable: (entry) =>
-      createExecutable(sources.resolve(entry, entry, 'require') ?? entry, [], NO_HARNESS.wrapLoad),
+      createExecutable(sources.resolve(toHostPath(entry), entry, 'require') ?? entry, [], NO_HARNESS.wrapLoad),
     locateError: (error) => locations.locateError(error),
   };
 }
@@ -168,7 +169,8 @@ function resolvePreload(location: string | URL, program: string, sources: Source
 
 function toReplacementKey(specifier: string): string {
   if (isBuiltin(specifier)) return withNodePrefix(specifier);
-  return /^(?:[./]|file:)/.test(specifier) ? requireExistingPath(specifier, 'The replaced file') : specifier;
+  const isFile = isAbsolute(specifier) || /^(?:\.|file:)/.test(specifier);
+  return isFile ? requireExistingPath(specifier, 'The replaced file') : specifier;
 }
 
 /**

@@ -1,8 +1,11 @@
-/** The module loader of one process: `require`, `import` and their caches, as in Node. */
+/**
+ * The module loader of one process: `require`, `import` and their caches, as in Node. It uses simulated paths, because
+ * the program sees them, whereas `LoaderOptions` take and return the host's paths.
+ */
 import { isBuiltin } from 'node:module';
-import { dirname, extname, isAbsolute, join, resolve } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { dirname, extname, isAbsolute, join, resolve } from 'node:path/posix';
 import { nodeError } from '../errors.ts';
+import { simulatedPathToUrl, toHostPath, toSimulatedPath, urlToSimulatedPath } from '../files/host-paths.ts';
 import { NotSimulated } from '../not-simulated.ts';
 import { GLOBALS, type System } from '../system.ts';
 import { EsModule, type EsModuleOptions, type Importable, SyntheticModule } from './es-module.ts';
@@ -73,7 +76,7 @@ export class Loader {
     if (isBuiltin(specifier)) return specifier;
     const from = parent?.filename ?? this.entry;
     const bases = options?.paths?.map((path) => join(path, '_')) ?? [from];
-    const resolvedPath = bases.map((base) => this.#options.sources.resolve(base, specifier, 'require')).find(Boolean);
+    const resolvedPath = bases.map((base) => this.#resolveOnHost(base, specifier, 'require')).find(Boolean);
     return resolvedPath ?? this.#resolveOnSimulatedDisk(from, specifier, 'require');
   };
 
@@ -84,7 +87,8 @@ export class Loader {
   #load(specifier: string, parent: Module | null): unknown {
     const { resolver, mimeTable } = this.#options;
     const from = parent?.filename ?? this.entry;
-    const isAliased = this.#Module._resolveFilename !== this.#resolveFilename && !resolver.isReplaced(from, specifier);
+    const isAliased =
+      this.#Module._resolveFilename !== this.#resolveFilename && !resolver.isReplaced(toHostPath(from), specifier);
     const name = isAliased ? this.#Module._resolveFilename(specifier, parent, false) : specifier;
     return mimeTable.loadCached(from, specifier, () => this.#require(this.#resolve(from, name, 'require'), parent));
   }
@@ -102,12 +106,20 @@ export class Loader {
   }
 
   #resolve(from: string, specifier: string, kind: ResolveKind): Target {
-    return this.#options.resolver.resolve(from, specifier, kind) ?? this.#resolveOnSimulatedDisk(from, specifier, kind);
+    const target = this.#options.resolver.resolve(toHostPath(from), specifier, kind);
+    if (target === null) return this.#resolveOnSimulatedDisk(from, specifier, kind);
+    return typeof target === 'string' ? toSimulatedPath(target) : target;
+  }
+
+  /** Returns the path of a real file, ignoring replacements. Returns null if there is no such file. */
+  #resolveOnHost(from: string, specifier: string, kind: ResolveKind): string | null {
+    const hostPath = this.#options.sources.resolve(toHostPath(from), specifier, kind);
+    return hostPath === null ? null : toSimulatedPath(hostPath);
   }
 
   /** Returns the path of a file that exists only on the simulated disk, or throws Node's error. */
   #resolveOnSimulatedDisk(from: string, specifier: string, kind: ResolveKind): string {
-    const path = specifier.startsWith('file:') ? fileURLToPath(specifier) : resolve(dirname(from), specifier);
+    const path = specifier.startsWith('file:') ? urlToSimulatedPath(specifier) : resolve(dirname(from), specifier);
     if (/^(?:[./]|file:)/.test(specifier) && this.system.readFromSimulatedDisk(path) !== null) return path;
     throw kind === 'import'
       ? nodeError('ERR_MODULE_NOT_FOUND', `Cannot find module '${specifier}' imported from ${from}`)
@@ -121,7 +133,10 @@ export class Loader {
     const target = this.#resolve(from, baseSpecifier, 'import');
     const compiled = typeof target === 'string' && !isBuiltin(target) ? this.#compile(target) : null;
     if (compiled?.esModuleRecord) return this.#getEsModule(String(target), compiled, suffix);
-    return new SyntheticModule(() => this.#require(target, null), this.#options.sources.compilesToCommonJs(from));
+    return new SyntheticModule(
+      () => this.#require(target, null),
+      this.#options.sources.compilesToCommonJs(toHostPath(from)),
+    );
   }
 
   /** Returns the cached module, or creates it. Each `suffix` (the URL's query or fragment) gets a separate instance. */
@@ -150,9 +165,9 @@ export class Loader {
   #createImportMeta(file: string, suffix: string): object {
     const resolveUrl = (specifier: string): string => {
       if (isBuiltin(specifier)) return specifier.replace(/^(?:node:)?/, 'node:');
-      if (/^(?:\.{0,2}\/|file:)/.test(specifier)) return new URL(specifier, pathToFileURL(file)).href;
-      const resolvedPath = this.#options.sources.resolve(file, specifier, 'import');
-      return pathToFileURL(resolvedPath ?? this.#resolveOnSimulatedDisk(file, specifier, 'import')).href;
+      if (/^(?:\.{0,2}\/|file:)/.test(specifier)) return new URL(specifier, simulatedPathToUrl(file)).href;
+      const resolvedPath = this.#resolveOnHost(file, specifier, 'import');
+      return simulatedPathToUrl(resolvedPath ?? this.#resolveOnSimulatedDisk(file, specifier, 'import')).href;
     };
     return {
       dirname: dirname(file),
@@ -161,7 +176,7 @@ export class Loader {
       resolve: resolveUrl,
       // Computed lazily, because the conversion is slow and most modules never read `import.meta.url`.
       get url(): string {
-        return pathToFileURL(file).href + suffix;
+        return simulatedPathToUrl(file).href + suffix;
       },
     };
   }
@@ -227,7 +242,7 @@ export class Loader {
     if (writtenSource !== null) throw new NotSimulated(`Loading ${file}`, 'the program has written this code itself');
     if (extname(file) === '.node')
       throw new NotSimulated(`The native addon ${file}`, undefined, suggestReplacement(file));
-    return this.#options.sources.compile(file);
+    return this.#options.sources.compile(toHostPath(file));
   }
 }
 
@@ -252,7 +267,7 @@ function suggestReplacement(addon: string): string {
 /** Converts the argument of `createRequire` to a file path. Returns null if it is not an absolute path or file URL. */
 function toBasePath(location: string | URL): string | null {
   const text = String(location);
-  const path = text.startsWith('file:') ? fileURLToPath(text) : text;
+  const path = text.startsWith('file:') ? urlToSimulatedPath(text) : text;
   if (!isAbsolute(path)) return null;
   return path.endsWith('/') ? `${path}_` : path;
 }

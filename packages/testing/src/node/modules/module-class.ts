@@ -3,7 +3,7 @@
  * some packages patch to add path aliases or instrumentation.
  */
 import { builtinModules, isBuiltin } from 'node:module';
-import { dirname, join } from 'node:path';
+import { dirname, join } from 'node:path/posix';
 import { notSimulated, withStubs } from '../not-simulated.ts';
 
 /** The CommonJS `module` object. */

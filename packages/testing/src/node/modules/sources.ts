@@ -6,8 +6,9 @@ import { readFileSync } from 'node:fs';
 import { url as debuggerUrl } from 'node:inspector';
 import { createRequire } from 'node:module';
 import { extname, join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
+import { toHostPath, urlToSimulatedPath } from '../files/host-paths.ts';
 import { findPackageRoot } from '../files/program-files.ts';
 import { GLOBALS, type System } from '../system.ts';
 import { type ModuleRecord, transformModule } from './es-transform.ts';
@@ -63,7 +64,10 @@ export class Sources {
     return compiled;
   }
 
-  /** Resolves a specifier relative to the file `from`. Returns null if there is no such file. */
+  /**
+   * Resolves a specifier relative to the file `from`. Returns null if there is no such file. `from` and the result are
+   * the host's paths. The specifier comes from the program, so it may be a simulated path.
+   */
   resolve(from: string, specifier: string, kind: ResolveKind): string | null {
     const resolutions = this.#resolutionCache.get(from) ?? new Map<string, string | null>();
     this.#resolutionCache.set(from, resolutions);
@@ -80,16 +84,14 @@ export class Sources {
   #resolve(from: string, specifier: string, kind: ResolveKind): string | null {
     if (this.#toolchain.helpers.has(specifier)) return specifier;
     if (kind === 'import') {
-      return (
-        this.#toolchain
-          .resolve(from, specifier.startsWith('file:') ? fileURLToPath(specifier) : specifier, kind)
-          ?.replace(/[?#][^/]*$/, '') ?? null
-      );
+      const request = toHostPath(specifier.startsWith('file:') ? urlToSimulatedPath(specifier) : specifier);
+      return this.#toolchain.resolve(from, request, kind)?.replace(/[?#][^\\/]*$/, '') ?? null;
     }
+    const request = toHostPath(specifier);
     try {
-      return createRequire(from).resolve(specifier);
+      return createRequire(from).resolve(request);
     } catch {
-      return isTranspiled(from) ? this.#toolchain.resolve(from, specifier, kind) : null;
+      return isTranspiled(from) ? this.#toolchain.resolve(from, request, kind) : null;
     }
   }
 

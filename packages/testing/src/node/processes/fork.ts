@@ -2,8 +2,8 @@
 import { EventEmitter } from 'node:events';
 import { constants } from 'node:os';
 import { posix } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { nodeError } from '../errors.ts';
+import { urlToSimulatedPath } from '../files/host-paths.ts';
 import { createDispatcher, findCallback, findOptions, type Handle } from '../network/context.ts';
 import { rejectUnsupportedOptions } from '../network/error.ts';
 import { type Exports, NotSimulated, withStubs } from '../not-simulated.ts';
@@ -35,7 +35,7 @@ type SendCallback = (error: Error | null) => void;
 
 /** Returns the executable for a file that the program starts as a child process or thread. */
 export function resolveExecutable(parent: RunningProcess, file: string | URL): Executable {
-  const path = file instanceof URL ? fileURLToPath(file) : posix.resolve(parent.process.cwd(), file);
+  const path = file instanceof URL ? urlToSimulatedPath(file) : posix.resolve(parent.process.cwd(), file);
   return parent.machine.options.getExecutable(path);
 }
 
