@@ -2,11 +2,12 @@
  * Runs a command that must not outlive a lock. The command gets its own process group, so that signals also reach its
  * child processes.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { getSystemProgram, wrapBatchFile } from '../batch-file.ts';
 import type { Terminal } from '../terminal.ts';
 import { escapeControls } from '../visible-text.ts';
 
@@ -53,13 +54,19 @@ export async function runGuarded(file: string, args: readonly string[], options:
 async function startAndSupervise(file: string, args: readonly string[], options: GuardOptions): Promise<number> {
   let child: ChildProcess;
   try {
-    child = spawn(file, args, { env: options.env, stdio: 'inherit', detached: HAS_PROCESS_GROUPS });
+    const invocation = wrapBatchFile(file, args);
+    child = spawn(invocation.file, invocation.args, {
+      env: options.env,
+      stdio: 'inherit',
+      detached: HAS_PROCESS_GROUPS,
+      ...invocation.options,
+    });
     if (child.pid === undefined) await once(child, 'spawn');
   } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    const reason = code === 'ENOENT' ? 'command not found' : code === 'EACCES' ? 'permission denied' : code;
+    const { code = '', message } = error as NodeJS.ErrnoException;
+    const reason = { ENOENT: 'command not found', EACCES: 'permission denied', UnsafeArgument: message }[code] ?? code;
     options.terminal.progress(
-      `${options.terminal.style('red', 'error:')} Cannot run "${escapeControls(file)}": ${reason}.`,
+      `${options.terminal.style('red', 'error:')} Cannot run "${escapeControls(file)}": ${escapeControls(reason)}.`,
     );
     return code === 'ENOENT' ? NOT_FOUND : NOT_EXECUTABLE;
   }
@@ -146,10 +153,18 @@ function readProcessGroup(pid: string): number | null {
 
 /** Returns whether the group still has a process that may be signalled. */
 function signalGroup(child: ChildProcess, signal: NodeJS.Signals | 0): boolean {
+  if (!HAS_PROCESS_GROUPS && signal !== 0) killProcessTree(child);
   if (!HAS_PROCESS_GROUPS || child.pid === undefined) return child.kill(signal === 0 ? 0 : 'SIGKILL');
   try {
     return process.kill(-child.pid, signal);
   } catch {
     return false;
   }
+}
+
+/** Kills a command and its descendants on Windows. Killing only the cmd.exe of a batch file would leave the work running. */
+function killProcessTree({ pid, exitCode, signalCode }: ChildProcess): void {
+  // After the exit, the ID may belong to another process.
+  if (exitCode !== null || signalCode !== null) return;
+  spawnSync(getSystemProgram('taskkill.exe'), ['/pid', String(pid), '/t', '/f'], { stdio: 'ignore' });
 }
