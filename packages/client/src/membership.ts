@@ -40,11 +40,21 @@ export const MEMBERSHIP_PATH = '/polder/members';
 
 /**
  * Shell-quotes a word if necessary. Used for commands that are printed for the user to copy, such as `polder member
- * add`.
+ * add`. On Windows, the result suits both PowerShell and cmd.exe, or only PowerShell if no form suits both.
  */
 export function shellQuote(word: string): string {
+  if (globalThis.process?.platform === 'win32') return quoteForWindows(word);
   return /^[\w./:@=-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
+
+function quoteForWindows(word: string): string {
+  if (/^[\w./\\-][\w./:@=~\\-]*$/.test(word)) return word;
+  // Between double quotes, PowerShell interprets `$`, backticks and typographic quotes, and cmd.exe expands `%NAME%`.
+  if (/["“”„$`]|%.*%/.test(word)) return `'${word.replace(/['‘’‚‛]/g, '$&$&')}'`;
+  // A single backslash would escape the closing quote.
+  return `"${word.replace(/\\+$/, '$&$&')}"`;
+}
+
 export {
   /** @deprecated Use `MemberChangeById`. */
   type MemberChangeById as NumberedChange,

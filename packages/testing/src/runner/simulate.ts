@@ -21,6 +21,7 @@ import {
 } from '@polder/core/simulator';
 import { type Finding, investigate, realTimeMs } from './finding.ts';
 import { play, record, replay, run } from './run.ts';
+import { shellQuote, withVariable } from './shell-syntax.ts';
 import {
   BODY_OPTIONS,
   type BodyOptions,
@@ -347,7 +348,7 @@ function createFailureError(
     formatStory(reportedSteps, { members, widthColumns: WIDTH_COLUMNS }),
     '',
     `${existsSync(path) ? `The trace is ${path}. ` : ''}Repeat the run with:`,
-    `  POLDER_SEED=${seed} ${test.command ?? 'and the command that runs this test'}`,
+    `  ${withVariable('POLDER_SEED', seed, test.command ?? 'and the command that runs this test')}`,
     `To stop in the debugger before the last reported step, add ${test.debugFlags}.`,
   ];
   return new PolderError('RuleBroken', message.join('\n'));
@@ -400,10 +401,6 @@ function numberFromEnv(variable: string, pattern: RegExp, description: string): 
   const text = process.env[variable] ?? '';
   if (text === '') return null;
   return pattern.test(text) ? Number(text) : throwInvalidOptions(`${variable} is "${text}". Set it to ${description}`);
-}
-
-function shellQuote(word: string): string {
-  return /^[\w./:@=-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
 function throwInvalidOptions(message: string): never {

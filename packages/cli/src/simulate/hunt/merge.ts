@@ -4,6 +4,7 @@
  */
 import { addReports, type CampaignReport } from '@polder/core/simulation';
 import { CommandError, ExitCode } from '../../exit-code.ts';
+import { expandWildcards } from '../../files/wildcards.ts';
 import { pluralize } from '../../format-count.ts';
 import { polderCommand, shellQuote } from '../../shell-command.ts';
 import type { Terminal } from '../../terminal.ts';
@@ -34,7 +35,7 @@ interface MergeProblems {
  * would return for the whole campaign.
  */
 export function mergeParts(paths: readonly string[], flags: { readonly json?: boolean }, terminal: Terminal): ExitCode {
-  const { selected, problems } = selectParts(paths.map(readPart));
+  const { selected, problems } = selectParts(paths.flatMap(expandWildcards).map(readPart));
   const report = selected.map((file) => file.report).reduce((sum, each) => addReports(sum, each));
   const violations = [...report.violations].sort((a, b) => a.seed - b.seed);
   const result: HuntResult = {

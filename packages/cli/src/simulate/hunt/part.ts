@@ -76,5 +76,8 @@ export function formatMergeAdvice(
   { resume, out }: { readonly resume?: string; readonly out: string },
 ): string {
   const file = resume ?? partResultPath(part, out);
-  return `The result of part ${part.index} of ${part.count} is ${file}. When all are done: ${polderCommand()} hunt merge ${shellQuote(out)}/part-*.json`;
+  // A POSIX shell expands only an unquoted `*`. On Windows, `hunt merge` expands it.
+  const pattern =
+    process.platform === 'win32' ? shellQuote(join(out, 'part-*.json')) : `${shellQuote(out)}/part-*.json`;
+  return `The result of part ${part.index} of ${part.count} is ${file}. When all are done: ${polderCommand()} hunt merge ${pattern}`;
 }
