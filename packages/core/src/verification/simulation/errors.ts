@@ -197,7 +197,12 @@ function parseStack(stack: string): { readonly file: string; readonly position: 
   });
 }
 
-/** Normalizes a file URL. Also drops the query that test runners append, which differs from run to run. */
+/**
+ * Normalizes a file URL or a Windows path. Also drops the query that test runners append, which differs from run to run.
+ */
 function normalizePath(file: string): string {
-  return file.replace(/^file:\/\/|\?[^/]*$/g, '').replaceAll('\\', '/');
+  return file
+    .replace(/^file:\/\/|\?[^/]*$/g, '')
+    .replaceAll('\\', '/')
+    .replace(/^\/(?=[a-z]:)/i, '');
 }
