@@ -88,7 +88,7 @@ describe.each(Object.entries(LAYERS))('the folders of %s', (name, layers) => {
   test('import only from layers below their own', () => {
     const upwardImports = productionFiles.flatMap((path) =>
       [...readRepoFile(path).matchAll(/^(?:import|export|\}) [^;]*?from '(\.[^']+)';$/gm)]
-        .map((match) => join(dirname(path), match[1] ?? ''))
+        .map((match) => posix.join(posix.dirname(path), match[1] ?? ''))
         .filter((target) => !target.includes('/generated/') && topFolder(target) !== topFolder(path))
         .filter((target) => findLayer(target) <= findLayer(path))
         .map((target) => `${path} imports ${target}`),

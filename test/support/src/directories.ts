@@ -18,7 +18,14 @@ export function temporaryDirectory(): string {
 
 export function removeTemporaryDirectories(): void {
   process.off('exit', removeTemporaryDirectories);
-  // A process that was just killed may still create a file, which makes the first attempt fail with ENOTEMPTY.
-  for (const directory of createdDirectories) rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  for (const directory of createdDirectories) {
+    try {
+      // A process that was just killed may still create a file, which makes the first attempt fail with ENOTEMPTY.
+      rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+    } catch (error) {
+      // Windows cannot delete the files of a member that is still closing.
+      if (process.platform !== 'win32') throw error;
+    }
+  }
   createdDirectories.clear();
 }

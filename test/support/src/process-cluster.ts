@@ -143,7 +143,8 @@ export class ProcessCluster {
 
   /** Resumes paused members, heals partitions, starts members that are down, and waits for a leader. */
   async repair(): Promise<void> {
-    this.signalAll('SIGCONT');
+    // Windows cannot pause a process, and has no SIGCONT.
+    if (process.platform !== 'win32') this.signalAll('SIGCONT');
     for (const member of this.members) if (!isAlive(member)) this.startMember(member);
     for (const member of this.#isolatedMembers) {
       // The member may have just restarted. Wait until it responds, because healing the partition requires a request to

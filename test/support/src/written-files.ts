@@ -116,8 +116,9 @@ export async function findUnsyncedAfter(root: string, write: () => unknown, igno
   }
 }
 
-/** Lists the files below `root` whose mode grants anything to the group or to others. */
+/** Lists the files below `root` whose mode grants anything to the group or to others. Windows has no such modes. */
 export function listExposedFiles(root: string): string[] {
+  if (process.platform === 'win32') return [];
   return fs.readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((name) => {
     const stats = fs.statSync(join(root, name));
     return !stats.isDirectory() && (stats.mode & 0o077) !== 0;

@@ -55,7 +55,7 @@ test('CLI modules read text through text-file.ts instead of calling readFileSync
     .filter((name) => readFileSync(new URL(name, sourceDirectory), 'utf8').includes('readFileSync('));
   // These modules are exempt. They read Polder's own files or /proc, serve files unchanged, or only generate code that
   // calls `readFileSync`.
-  expect(directReaders.toSorted()).toEqual([
+  expect(directReaders.map((name) => name.replaceAll('\\', '/')).toSorted()).toEqual([
     'chaos/damage.ts',
     'chaos/member/unsynced-data.ts',
     'chaos/workload/workload-runner.ts',

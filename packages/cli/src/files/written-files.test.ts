@@ -17,6 +17,7 @@ import { makeSigningKeys } from '../up/signing-keys.ts';
 import { makeDirectory } from './make-directory.ts';
 
 const SILENT_TERMINAL: Terminal = { data: () => {}, bytes: () => {}, progress: () => {}, style: (_, text) => text };
+const HAS_FILE_MODES = process.platform !== 'win32';
 const readMode = (path: string): number => statSync(path).mode & 0o777;
 
 test('a saved snapshot survives a power loss, and is private', async () => {
@@ -37,7 +38,8 @@ test('a saved snapshot survives a power loss, and is private', async () => {
 test('a new directory and its new parents survive a power loss, and have the given mode', async () => {
   const directory = temporaryDirectory();
   expect(await findUnsyncedAfter(directory, () => makeDirectory(join(directory, 'a', 'b'), 0o700))).toEqual([]);
-  expect([readMode(join(directory, 'a')), readMode(join(directory, 'a', 'b'))]).toEqual([0o700, 0o700]);
+  if (HAS_FILE_MODES)
+    expect([readMode(join(directory, 'a')), readMode(join(directory, 'a', 'b'))]).toEqual([0o700, 0o700]);
 });
 
 test('a power loss leaves either the old or the new resume file, never a partial one', async () => {
@@ -50,7 +52,7 @@ test('a power loss leaves either the old or the new resume file, never a partial
   expect(unsynced).not.toContainEqual(expect.stringContaining('content'));
 });
 
-test.each<[string, (directory: string) => unknown]>([
+test.runIf(HAS_FILE_MODES).each<[string, (directory: string) => unknown]>([
   ['certificates', makeCertificates],
   ['signing keys', (directory) => makeSigningKeys(directory, ['m1', 'm2'])],
 ])('the %s of a local cluster are private', async (_, write) => {

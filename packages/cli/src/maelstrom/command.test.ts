@@ -25,7 +25,8 @@ test('a usage error exits with code 2, explains the problem and prints nothing t
     ['-w echo', '--bin'],
     [`-w tango --bin ${bin}`, 'Allowed choices are echo, unique-ids'],
     [`-w echo --bin ${join(directory, 'nothing')}`, 'nothing does not exist'],
-    [`-w echo --bin ${createFile('node', 0o644)}`, 'chmod +x'],
+    // Windows has no executable bit.
+    ...(process.platform === 'win32' ? [] : [[`-w echo --bin ${createFile('node', 0o644)}`, 'chmod +x'] as const]),
     [`-w echo --bin ${bin} --node-count 0`, 'an integer from 1'],
     [`-w echo --bin ${bin} --rate much`, 'a number from'],
     [`-w echo --bin ${bin} --concurrency n`, 'such as 10, or 2n'],

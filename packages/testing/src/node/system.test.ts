@@ -122,7 +122,9 @@ describe('an API that would act on the real system', () => {
     const { report } = await runProgram(source);
     expect(report.violation).toMatchObject({
       rule: 'No crash',
-      sentence: expect.stringMatching(new RegExp(`NotSimulated: ${name} is not simulated: .*/program.ts:${line}\\)$`)),
+      sentence: expect.stringMatching(
+        new RegExp(`NotSimulated: ${name} is not simulated: .*[\\\\/]program.ts:${line}\\)$`),
+      ),
     });
   });
 

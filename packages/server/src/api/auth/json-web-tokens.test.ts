@@ -90,7 +90,8 @@ test('warns, naming the file, if the signing key is weak or is a public key', ()
   ] as const) {
     const warnings: string[] = [];
     parseTokenSetting(`jwt,sign-method=${method},priv-key=${file}`, (message) => warnings.push(message));
-    const expected = weakness === null ? [] : [expect.stringMatching(`${file} is weak: .* ${weakness}`)];
+    const expected =
+      weakness === null ? [] : [expect.stringMatching(`${file.replaceAll('\\', '\\\\')} is weak: .* ${weakness}`)];
     expect(warnings, `${method} ${file}`).toEqual(expected);
   }
 });

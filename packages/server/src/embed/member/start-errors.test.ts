@@ -38,7 +38,7 @@ test.each([
   ['EDQUOT', 'DiskFull'],
   ['EIO', 'DiskError'],
 ])('error %s on the data directory is reported as %s', async (systemCode, code) => {
-  const cause = Object.assign(new Error('mkdir failed'), { code: systemCode });
+  const cause = Object.assign(new Error('mkdir failed'), { code: systemCode, syscall: 'mkdir' });
   const fileSystem = { ...realFileSystem, mkdir: () => Promise.reject(cause) };
   const startPromise = startMember({ dataDirectory: temporaryDirectory() }, { fileSystem });
   await expect(startPromise).rejects.toMatchObject({ code, cause });

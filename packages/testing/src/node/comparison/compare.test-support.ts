@@ -20,6 +20,8 @@ import { program } from '../program.ts';
 export type Source = string | Readonly<Record<string, string>>;
 
 interface Options {
+  /** The titles of programs to skip on Windows, where the real Node differs from the POSIX system that is simulated. */
+  readonly posixOnly?: readonly string[];
   /** Code, such as imports, that is prepended to each single-module program. */
   readonly prelude?: string;
   /** The number of real processes that run the programs. Raise it if the programs spend much time waiting. */
@@ -58,7 +60,7 @@ const SIMULATED_DRIVER = `
 
 /** Declares one test for each program. The keys are the titles. */
 export function compareWithNode(programs: Readonly<Record<string, Source>>, options: Options = {}): void {
-  const { prelude = '', processes = 2, virtualSeconds = 5 } = options;
+  const { prelude = '', processes = 2, virtualSeconds = 5, posixOnly = [] } = options;
   const sources = Object.values(programs).map((each) =>
     typeof each === 'string' ? { 'main.mjs': `${prelude}\n${each}` } : each,
   );
@@ -73,11 +75,15 @@ export function compareWithNode(programs: Readonly<Record<string, Source>>, opti
     realOutput = await runInNode(folder, sources.length, processes);
   });
 
-  it.each(Object.keys(programs).map((title, index) => [title, index] as const))('%s', async (_title, index) => {
-    const expected = realOutput[index]?.join('\n') ?? '';
-    expect(expected, 'what the real Node prints').not.toMatch(/^$|FAILED: /);
-    expect((await simulate(index)).join('\n')).toBe(expected);
-  });
+  it.for(Object.keys(programs).map((title, index) => [title, index] as const))(
+    '%s',
+    async ([title, index], { skip }) => {
+      skip(process.platform === 'win32' && posixOnly.includes(title), 'the real Node is not on a POSIX system');
+      const expected = realOutput[index]?.join('\n') ?? '';
+      expect(expected, 'what the real Node prints').not.toMatch(/^$|FAILED: /);
+      expect((await simulate(index)).join('\n')).toBe(expected);
+    },
+  );
 }
 
 async function writePrograms(folder: string, sources: readonly Readonly<Record<string, string>>[]): Promise<void> {

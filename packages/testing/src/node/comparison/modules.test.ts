@@ -167,7 +167,7 @@ compareWithNode({
       Module._resolveFilename = (name, ...rest) => _resolveFilename(name.replace('@lib', __dirname + '/lib'), ...rest);
       Module._load = (name, ...rest) => (name === 'virtual' ? 'loaded' : _load(name, ...rest));
       Module.prototype.require = function (name) { return [original.call(this, name), this === module]; };
-      console.log(require('@lib/a'), require('virtual'), require.resolve('@lib/a').slice(-9), module.constructor === Module, Module.Module === Module);
+      console.log(require('@lib/a'), require('virtual'), /lib.a\\.js$/.test(require.resolve('@lib/a')), module.constructor === Module, Module.Module === Module);
       Object.assign(Module, { _load, _resolveFilename }).prototype.require = original;`,
     'lib/a.js': 'module.exports = 1;',
   },
@@ -181,7 +181,7 @@ compareWithNode({
   },
   'import.meta describes the location of an ES module': {
     'main.mjs': `const { url, dirname, filename, resolve } = import.meta;
-      console.log(url.endsWith(filename), filename.slice(dirname.length), resolve('./a.mjs').slice(-6), resolve('fs'), /main.mjs:\\d+:\\d+/.exec(new Error().stack)[0]);`,
+      console.log(url.endsWith(filename.replaceAll('\\\\', '/')), filename.slice(dirname.length + 1), resolve('./a.mjs').slice(-6), resolve('fs'), /main.mjs:\\d+:\\d+/.exec(new Error().stack)[0]);`,
   },
   'CommonJS stack traces include the file and line': {
     'main.cjs': `\n\nconsole.log(/main.cjs:\\d+:\\d+/.exec(new Error().stack)[0]);`,

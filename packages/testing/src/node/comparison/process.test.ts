@@ -133,5 +133,12 @@ compareWithNode(
       form.set('file', new Blob(['a']));
       log(await new Blob(['a', 'b']).text(), await (await new Response(form).formData()).get('file').text());`,
   },
-  { prelude },
+  {
+    prelude,
+    posixOnly: [
+      'process has the usual properties',
+      'umask removes permissions from new files',
+      'node:os has the usual functions',
+    ],
+  },
 );

@@ -113,5 +113,5 @@ compareWithNode(
       `net.createServer((socket) => socket.end(process.env.NAME + cluster.isWorker)).listen(0, '127.0.0.1');`,
     ),
   },
-  { virtualSeconds: 2 },
+  { virtualSeconds: 2, posixOnly: ['a child can catch SIGINT, but not SIGKILL'] },
 );
