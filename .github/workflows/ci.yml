@@ -25,15 +25,14 @@ jobs:
       - run: npm ci
       - run: npm test
 
-  # Tests of file modes, signals and etcd's programs stay out. The tour starts members as processes and kills them.
+  # The long tests stay out, because they need signals, file modes and etcd's programs. The tour starts members as processes and kills them.
   windows:
     runs-on: windows-latest
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 24, cache: npm }
+        with: { node-version: 22, cache: npm }
       - run: npm ci
-      - run: npx vitest run --project core --project resilience --project testing --project lab --project client
-      - run: npx vitest run packages/server/src/embed packages/server/src/host packages/server/src/store packages/server/src/storage/disk/windows-file-system.test.ts
+      - run: npm test
       - run: npm start -- --exit
