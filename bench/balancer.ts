@@ -6,12 +6,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { balancer } from '@polder/client/balancer';
 import { track, untrack } from './kv/tracked-resources.ts';
+import { formatCompact, formatInteger, formatQuotient, markdownTable } from './markdown.ts';
 
 const BACKENDS = 100;
 const CALLERS = 10;
 /** Think time between a caller's requests. Without it, the benchmark would be CPU-bound. */
 const THINK_TIME_MS = 10;
 const ROUNDS = 6;
+/** One round for each order of the subjects. */
+const QUICK_ROUNDS = 3;
 const ROUND_MS = 2_000;
 
 type Call = () => Promise<unknown>;
@@ -39,7 +42,7 @@ export async function benchBalancer(progress: (line: string) => void, quick: boo
       [...subjects.keys()].map((subject) => [subject, { latenciesMs: [] as number[], failed: 0 }]),
     );
     // The first round warms up. Each round rotates the order of the subjects, so that load spikes affect all of them.
-    for (let round = 0; round <= (quick ? 1 : ROUNDS); round++) {
+    for (let round = 0; round <= (quick ? QUICK_ROUNDS : ROUNDS); round++) {
       const rotation = round % subjects.size;
       const order = [...subjects].slice(rotation).concat([...subjects].slice(0, rotation));
       for (const [subject, call] of order) {
@@ -57,18 +60,20 @@ export async function benchBalancer(progress: (line: string) => void, quick: boo
   }
 }
 
+/** Formats the Markdown table for docs/reference/benchmarks.md. The first row is Polder's. */
 export function formatBalancer(rows: readonly BalancerRow[]): string {
-  const lines = rows.map(({ subject, calls, p50Ms, p99Ms, p999Ms, failed }) => {
-    const figures = [p50Ms, p99Ms, p999Ms].map((ms) => ms.toFixed(1)).join(' | ');
-    return `| ${subject} | ${calls} | ${figures} | ${((100 * failed) / calls).toFixed(2)} % |`;
-  });
-  return [
-    `Balancer: ${BACKENDS} backends, one of them slow and one failing; ${CALLERS} callers`,
-    '',
-    '| | calls | p50 ms | p99 ms | p99.9 ms | failed |',
-    '|---|---:|---:|---:|---:|---:|',
-    ...lines,
-  ].join('\n');
+  const [polder] = rows;
+  const header = ['balancer', 'calls', 'p50, ms', 'p99, ms', 'p99.9, ms', 'failed, %', 'Polder / peer: calls', 'p99'];
+  const lines = rows.map((row) => [
+    row.subject,
+    formatInteger(row.calls),
+    ...[row.p50Ms, row.p99Ms, row.p999Ms].map(formatCompact),
+    ((100 * row.failed) / row.calls).toFixed(2),
+    ...(['calls', 'p99Ms'] as const).map((metric) =>
+      row === polder ? '' : formatQuotient(polder?.[metric], row[metric]),
+    ),
+  ]);
+  return markdownTable(header, lines);
 }
 
 function createBalancedCall(addresses: readonly string[]): Call {

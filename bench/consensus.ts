@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { Cluster } from './kv/cluster.ts';
 import { describeMachine, type LoadSummary, measureAlternating, summarize, warmUpByCount } from './kv/kv.ts';
 import { LoadGenerator } from './kv/load.ts';
-import { formatCompact, formatInteger, formatQuotient, markdownTable } from './markdown.ts';
+import { formatInteger, formatQuotient, markdownTable } from './markdown.ts';
 import { createPolderRequests } from './registers/requests.ts';
 
 type WriteOperation = 'put' | 'strong write';
@@ -95,27 +95,24 @@ export function createKeyFlags(protocol: string, memberCount: number, memberName
 
 /** Formats the Markdown table for docs/reference/benchmarks.md. */
 export function formatConsensusTable({ rows, load }: ConsensusReport): string {
+  const singleCallerRows = rows.filter(({ callers }) => callers === 1);
+  const manyCallerRows = rows.filter(({ callers }) => callers > 1);
+  const [raftSingle] = singleCallerRows;
+  const [raftMany] = manyCallerRows;
+  const many = `${raftMany?.callers} callers`;
   const header = [
-    'protocol',
-    'members',
-    'callers',
-    'writes/s',
-    'median ms',
-    'p99 ms',
-    'CPU µs per write',
-    'ratio to Raft',
+    'protocol / Raft with 3 members',
+    'throughput, 1 caller',
+    `throughput, ${many}`,
+    `CPU, ${many}`,
+    `writes/s, ${many}`,
   ];
-  const findRaft = (members: number, callers: number): Row | undefined =>
-    rows.find((row) => row.protocol === 'Raft' && row.members === members && row.callers === callers);
-  const lines = rows.map(({ protocol, members, callers, opsPerSecond, p50Ms, p99Ms, serverCpuUs }) => [
-    protocol,
-    String(members),
-    String(callers),
+  const lines = manyCallerRows.map(({ protocol, members, opsPerSecond, serverCpuUs }, i) => [
+    `${protocol}, ${members} members`,
+    formatQuotient(singleCallerRows[i]?.opsPerSecond, raftSingle?.opsPerSecond),
+    formatQuotient(opsPerSecond, raftMany?.opsPerSecond),
+    formatQuotient(serverCpuUs, raftMany?.serverCpuUs),
     formatInteger(opsPerSecond),
-    formatCompact(p50Ms),
-    formatCompact(p99Ms),
-    formatInteger(serverCpuUs),
-    formatQuotient(opsPerSecond, findRaft(members, callers)?.opsPerSecond),
   ]);
   return `${markdownTable(header, lines)}\n\nFinal load average: ${load.toFixed(1)}`;
 }

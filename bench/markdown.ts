@@ -15,5 +15,7 @@ export function formatCompact(value: number): string {
 
 /** Formats a ratio, or nothing if a side was not measured. */
 export function formatQuotient(value: number | undefined, baseline: number | undefined): string {
-  return value === undefined || baseline === undefined ? '' : (value / baseline).toFixed(2);
+  if (value === undefined || baseline === undefined) return '';
+  const ratio = value / baseline;
+  return ratio.toFixed(ratio > 0 && ratio < 0.01 ? 3 : 2);
 }

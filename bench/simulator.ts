@@ -1,6 +1,7 @@
 /** Measures the speed of the simulator with all checks enabled, optionally compared with another checkout. */
 import { resolve } from 'node:path';
 import { runAlternating } from './checkouts.ts';
+import { formatCompact, formatInteger, formatQuotient, markdownTable } from './markdown.ts';
 import { type BenchOptions, selectNames } from './options.ts';
 import type { BenchmarkName, Slice } from './simulator-subject.ts';
 
@@ -60,16 +61,18 @@ function computeSpeed(slices: readonly Slice[]): Speed {
   };
 }
 
+/** Formats the Markdown table for docs/reference/benchmarks.md. Rates are per second of CPU time. */
 export function formatSimulator(report: readonly Measurement[]): string {
-  const heading = 'simulator throughput per CPU second, with history checks and per-step invariants:';
-  return [heading, ...report.map(formatLine)].join('\n');
-}
-
-function formatLine({ row, speeds, ratios }: Measurement): string {
-  const [current, baseline] = speeds as readonly [Speed, Speed?];
-  const line = `  ${ROWS[row].title}: ${Math.round(current.eventsPerSecond)} events, ${Math.round(current.simulatedPerSecond)} simulated seconds`;
-  if (baseline === undefined) return line;
-  const values = [current.eventsPerSecond / baseline.eventsPerSecond, ratios[0], ratios.at(-1)];
-  const [ratio, min, max] = values.map((value) => value?.toFixed(2));
-  return `${line}; ${ratio} times the other checkout's ${Math.round(baseline.eventsPerSecond)} events; the ratios of ${ratios.length} paired runs range from ${min} to ${max}`;
+  const hasBaseline = report.some(({ speeds }) => speeds.length > 1);
+  const rows = report.map(({ row, speeds, ratios }) => {
+    const [current, baseline] = speeds as readonly [Speed, Speed?];
+    const cells = [ROWS[row].title, formatInteger(current.eventsPerSecond), formatCompact(current.simulatedPerSecond)];
+    if (baseline === undefined) return cells;
+    const range = `${ratios[0]?.toFixed(2)}–${ratios.at(-1)?.toFixed(2)}`;
+    return [...cells, `${formatQuotient(current.eventsPerSecond, baseline.eventsPerSecond)} (${range})`];
+  });
+  return markdownTable(
+    ['run', 'events/s', 'simulated seconds/s', ...(hasBaseline ? ['events/s, Polder / other'] : [])],
+    rows,
+  );
 }
