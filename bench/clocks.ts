@@ -6,11 +6,12 @@
 import { decodeVectorClock, encodeVectorClock, VectorClock } from '@polder/core/clocks';
 import * as vclock from '@thi.ng/vclock';
 import vectorclock from 'vectorclock';
+import { formatInteger, formatQuotient, markdownTable } from './markdown.ts';
 
 const MEMBER_COUNTS = [3, 10, 100] as const;
 const PAIRS = 400;
-const WARM_UP_ROUNDS = 40;
-const ROUNDS = 160;
+const FULL_PLAN = { warmUpRounds: 40, rounds: 160 } as const;
+const QUICK_PLAN = { warmUpRounds: 20, rounds: 50 } as const;
 /** Rounds are short, so that even on a busy machine some of them run uninterrupted. */
 const ROUND_MS = 2;
 
@@ -94,17 +95,17 @@ function createLibraryPass(
   };
 }
 
-function measureNs(pass: Pass): number {
+function measureNs(pass: Pass, plan: typeof FULL_PLAN | typeof QUICK_PLAN): number {
   const nsPerOperation: number[] = [];
   let sink = 0;
-  for (let round = 0; round < WARM_UP_ROUNDS + ROUNDS; round++) {
+  for (let round = 0; round < plan.warmUpRounds + plan.rounds; round++) {
     let passes = 0;
     const startMs = performance.now();
     while (performance.now() - startMs < ROUND_MS) {
       sink += pass();
       passes++;
     }
-    if (round >= WARM_UP_ROUNDS) nsPerOperation.push(((performance.now() - startMs) * 1e6) / (passes * PAIRS));
+    if (round >= plan.warmUpRounds) nsPerOperation.push(((performance.now() - startMs) * 1e6) / (passes * PAIRS));
   }
   if (Number.isNaN(sink)) throw new Error('a benchmark computed nothing');
   return Math.min(...nsPerOperation);
@@ -125,7 +126,8 @@ function checkLibrariesAgree(pairs: readonly [Counts, Counts][]): void {
   }
 }
 
-export function benchClocks(): ClockRow[] {
+export function benchClocks(quick: boolean): ClockRow[] {
+  const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const rows: ClockRow[] = [];
   for (const operation of ['compare', 'merge'] as const) {
     for (const members of MEMBER_COUNTS) {
@@ -136,9 +138,9 @@ export function benchClocks(): ClockRow[] {
           operation,
           members,
           kind,
-          polderNs: measureNs(createPolderPass(pairs, kind, operation)),
-          vectorclockNs: measureNs(createLibraryPass(vectorclock, pairs, kind, operation)),
-          thingNs: measureNs(createLibraryPass(vclock, pairs, kind, operation)),
+          polderNs: measureNs(createPolderPass(pairs, kind, operation), plan),
+          vectorclockNs: measureNs(createLibraryPass(vectorclock, pairs, kind, operation), plan),
+          thingNs: measureNs(createLibraryPass(vclock, pairs, kind, operation), plan),
         });
       }
     }
@@ -146,21 +148,24 @@ export function benchClocks(): ClockRow[] {
   return rows;
 }
 
+/** Formats the Markdown table for docs/reference/benchmarks.md: Polder's time, and its ratio to each library's. */
 export function formatClocks(rows: readonly ClockRow[]): string {
-  const formatLine = (cells: readonly string[]): string =>
-    `  ${cells.map((cell, i) => (i === 0 ? cell.padEnd(28) : cell.padStart(i === 1 ? 7 : 22))).join('')}`;
-  const formatWithRatio = (ns: number, baselineNs: number): string =>
-    `${Math.round(ns)} (${(ns / baselineNs).toFixed(1)}x)`;
-  return [
-    `vector clocks: ns per operation, fastest of ${ROUNDS} rounds; equal mix of before/after/equal/concurrent`,
-    formatLine(['', 'polder', 'vectorclock 0.0.0', '@thi.ng/vclock 0.1.10']),
-    ...rows.map(({ operation, members, kind, polderNs, vectorclockNs, thingNs }) =>
-      formatLine([
-        `${operation}, ${members}, ${kind}`,
-        polderNs.toFixed(polderNs < 100 ? 1 : 0),
-        formatWithRatio(vectorclockNs, polderNs),
-        formatWithRatio(thingNs, polderNs),
-      ]),
-    ),
-  ].join('\n');
+  const header = ['compare', 'merge'].flatMap((operation) => [
+    `${operation}, ns`,
+    '/ `vectorclock`',
+    '/ `@thi.ng/vclock`',
+  ]);
+  const lines = KINDS.flatMap((kind) =>
+    MEMBER_COUNTS.map((members) => [
+      `${members} members, ${kind}`,
+      ...rows
+        .filter((row) => row.kind === kind && row.members === members)
+        .flatMap(({ polderNs, vectorclockNs, thingNs }) => [
+          formatInteger(polderNs),
+          formatQuotient(polderNs, vectorclockNs),
+          formatQuotient(polderNs, thingNs),
+        ]),
+    ]),
+  );
+  return markdownTable(['time, Polder / peer', ...header], lines);
 }

@@ -201,32 +201,3 @@ export function formatEmbeddedTable({ rows, etcdPutsPerSecond, load }: EmbeddedR
     etcdPutsPerSecond === null ? 'etcd was not measured' : `etcd's best: ${formatInteger(etcdPutsPerSecond)} puts/s`;
   return `${markdownTable(header, lines)}\n\n${baselineNote}. Final load average: ${load.toFixed(1)}`;
 }
-
-export function formatEmbedded(report: EmbeddedReport): string {
-  const { valueBytes, rounds, sliceMs, etcdPutsPerSecond } = report;
-  const lines = [
-    `3 members, ${valueBytes} B values, ${rounds} x ${sliceMs} ms per row, medians; proposer and leader share a process`,
-    'kind     concurrent  proposals/s    p50 ms    p99 ms  leader µs  followers µs  of etcd’s best',
-  ];
-  for (const row of report.rows) {
-    const cells = [
-      row.kind.padEnd(7),
-      String(row.concurrency).padStart(10),
-      row.opsPerSecond.toFixed(0).padStart(11),
-      row.p50Ms.toFixed(2).padStart(8),
-      row.p99Ms.toFixed(2).padStart(8),
-      row.leaderCpuUs.toFixed(1).padStart(9),
-      row.followersCpuUs.toFixed(1).padStart(12),
-      etcdPutsPerSecond === null ? '' : `x${(row.opsPerSecond / etcdPutsPerSecond).toFixed(2)}`.padStart(14),
-    ];
-    lines.push(cells.join('  ').trimEnd());
-  }
-  lines.push(
-    etcdPutsPerSecond === null
-      ? 'NO BASELINE: etcd is not on PATH. Install etcd and run again.'
-      : `etcd ${report.etcdVersion}: ${etcdPutsPerSecond.toFixed(0)} puts/s, the best of two concurrency levels (${ETCD_CALLERS.join(' and ')}), using 16 connections`,
-  );
-  if (report.memoryFileSystem)
-    lines.push('The data was on tmpfs, where fsync is free. Set TMPDIR to a directory on a disk.');
-  return lines.join('\n');
-}

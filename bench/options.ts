@@ -3,8 +3,6 @@ import { parseArgs } from 'node:util';
 
 export interface BenchOptions {
   readonly json: boolean;
-  /** Whether to print the benchmark's Markdown table, if it has one. */
-  readonly markdown: boolean;
   /** Whether to do a shorter, less accurate run. */
   readonly quick: boolean;
   /** How often each benchmark runs. With several runs, its Markdown table has medians and ranges. */
@@ -14,11 +12,11 @@ export interface BenchOptions {
   /** Number of busy-loop processes that compete for CPU during `idle`. */
   readonly busy: number;
   /**
-   * Selects which result rows to measure in the `client`, `profile`, `registers`, `simulator` or `size` benchmark. Empty
+   * Selects which result rows to measure in the `cpu-ratio`, `registers`, `simulator` or `size` benchmark. Empty
    * means all.
    */
   readonly rows: readonly string[];
-  /** Filters for `client --row queue`: worker configurations such as `16x1`, and job durations. */
+  /** Filters for `queue`: worker configurations such as `16x1`, and job durations. */
   readonly shapes: readonly string[];
   readonly jobMs: readonly string[];
   /**
@@ -28,9 +26,7 @@ export interface BenchOptions {
   readonly sizes: readonly number[];
   /** The parameters that the `growth` benchmark varies. Empty means all. */
   readonly axes: readonly string[];
-  /** The output folder for the flame graphs of the `profile` benchmark. Default: `bench-profiles/`. */
-  readonly out: string | null;
-  /** Path of another built checkout to compare with, for benchmarks such as `async` and `simulator`. */
+  /** Path of another built checkout to compare with, for `kv`, `idle`, `queue`, `sqlite` and `simulator`. */
   readonly against: string | null;
 }
 
@@ -41,7 +37,6 @@ export function parseOptions(args: readonly string[]): { names: string[]; option
     allowPositionals: true,
     options: {
       json: { type: 'boolean', default: false },
-      markdown: { type: 'boolean', default: false },
       quick: { type: 'boolean', default: false },
       runs: { type: 'string', default: '1' },
       minutes: { type: 'string' },
@@ -51,15 +46,13 @@ export function parseOptions(args: readonly string[]): { names: string[]; option
       'job-ms': { type: 'string', multiple: true, default: [] },
       size: { type: 'string', multiple: true, default: [] },
       axis: { type: 'string', multiple: true, default: [] },
-      out: { type: 'string' },
       against: { type: 'string' },
     },
   });
-  const { json, markdown, quick, minutes, busy, row, size, axis, out = null, against = null } = values;
+  const { json, quick, minutes, busy, row, size, axis, against = null } = values;
   const runs = parseNumber('--runs', values.runs, 99);
   const options = {
     json,
-    markdown: markdown || runs > 1,
     runs,
     quick,
     minutes: minutes === undefined ? null : parseNumber('--minutes', minutes, 24 * 60),
@@ -69,7 +62,6 @@ export function parseOptions(args: readonly string[]): { names: string[]; option
     jobMs: values['job-ms'],
     sizes: size.map((each) => parseNumber('--size', each, 1_000_000)),
     axes: axis,
-    out,
     against,
   };
   return { names: positionals, options };

@@ -186,12 +186,3 @@ export function formatSqliteTable({ other, rows, load }: SqliteReport): string {
   const table = markdownTable(['', 'per second', `ratio to ${other}`], lines);
   return `${table}\n\nFinal load average: ${load.toFixed(1)}`;
 }
-
-export function formatSqlite(report: SqliteReport): string {
-  const lines = report.rows.map(({ what, perSecond, timesPlain }) =>
-    [what.padEnd(32), perSecond.toFixed(0).padStart(10), `x${timesPlain.toFixed(2)}`.padStart(8)].join(''),
-  );
-  if (report.memoryFileSystem)
-    lines.push('The data was on tmpfs, where fsync is free. Set TMPDIR to a directory on a disk.');
-  return [`3 members, as a ratio to ${report.other}`, ...lines].join('\n');
-}

@@ -4,11 +4,10 @@
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { etcdProgram, etcdVersion } from '@polder/test-support/etcd-process';
 import { type PolderProgramOptions, polderProgram } from '@polder/test-support/polder-process';
 import { loopbackMembers } from '@polder/test-support/ports';
-import { isAlive, ProcessCluster, type ProcessMember, type ServerProgram } from '@polder/test-support/process-cluster';
+import { isAlive, ProcessCluster, type ProcessMember } from '@polder/test-support/process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
 import { couchDbProgram } from '../registers/couchdb.ts';
 import { Http2Connection } from './http2-connection.ts';
@@ -22,37 +21,29 @@ const BLOCK_BYTES = 512;
 /** The unit of CPU times in /proc: Linux's USER_HZ. */
 const TICK_MS = 10;
 
-/** The server script of the `antietcd` npm package. */
-const ANTIETCD_SCRIPT = fileURLToPath(new URL('antietcd-app.js', import.meta.resolve('antietcd')));
-
 /** The stores that have etcd's gRPC API. */
 export type ComparedStore = 'polder' | 'etcd';
-export type StoreName = ComparedStore | 'antietcd' | 'couchdb';
+export type StoreName = ComparedStore | 'couchdb';
 
-/** Options for starting a cluster. The extra flags of `PolderProgramOptions` are passed to antietcd too. */
+/** Options for starting a cluster. */
 export interface ClusterOptions extends PolderProgramOptions {
   readonly name: StoreName;
   readonly members: number;
-  /** Sends a probe put, and returns whether the member acknowledged it. Default: a put over gRPC. */
-  readonly probe?: typeof sendProbePut;
 }
 
 const PROGRAMS = {
   polder: polderProgram,
   etcd: () => etcdProgram(),
-  antietcd: antietcdProgram,
   couchdb: couchDbProgram,
 };
 
 export class Cluster extends ProcessCluster {
   readonly name: StoreName;
-  readonly #probe: typeof sendProbePut;
   readonly #cleanupHandle = { stop: () => this.stop() };
 
   private constructor(options: ClusterOptions, addresses: Awaited<ReturnType<typeof loopbackMembers>>) {
     super(PROGRAMS[options.name](options), addresses);
     this.name = options.name;
-    this.#probe = options.probe ?? sendProbePut;
   }
 
   /** Returns once every member has acknowledged a put. */
@@ -74,7 +65,7 @@ export class Cluster extends ProcessCluster {
   async waitUntilServing(member: ProcessMember): Promise<void> {
     const isServing = (): Promise<boolean> => {
       if (!isAlive(member)) throw new Error(`${member.name} of ${this.name} has exited. Last output:\n${this.output}`);
-      return this.#probe(member, PUT_TIMEOUT_MS);
+      return sendProbePut(member, PUT_TIMEOUT_MS);
     };
     await waitFor(`${member.name} of ${this.name} to acknowledge a put`, isServing, { pollMs: POLL_MS });
   }
@@ -103,25 +94,6 @@ export class Cluster extends ProcessCluster {
     await this.close('SIGTERM');
     untrack(this.#cleanupHandle);
   }
-}
-
-/** antietcd serves clients and peers on the same port. */
-function antietcdProgram({ getExtraFlags }: ClusterOptions): ServerProgram {
-  return {
-    name: 'antietcd',
-    command: ({ name, host, clientPort, directory }, cluster) => {
-      const members = cluster.members.map((each) => `${each.name}=${each.clientUrl}`);
-      const localFlags = ['--ip', host, '--port', String(clientPort), '--data', directory];
-      const clusterFlags = ['--node_id', name, '--cluster_key', 'bench', '--cluster', members.join(',')];
-      return [
-        process.execPath,
-        ANTIETCD_SCRIPT,
-        ...localFlags,
-        ...clusterFlags,
-        ...(getExtraFlags?.(name, cluster.directory) ?? []),
-      ];
-    },
-  };
 }
 
 export function listPids({ members }: ProcessCluster): number[] {
@@ -178,7 +150,7 @@ export function readResidentBytes(pid: number, field: 'VmRSS' | 'VmHWM' = 'VmRSS
   return Number(kilobytes) * 1_024;
 }
 
-export function readDiskBytes(directory: string): number {
+function readDiskBytes(directory: string): number {
   const entries = readdirSync(directory, { recursive: true, encoding: 'utf8' });
   return entries.reduce((sum, entry) => {
     const stat = statSync(join(directory, entry), { throwIfNoEntry: false });

@@ -5,7 +5,7 @@ import { etcdVersion } from '@polder/test-support/etcd-process';
 import { isAlive, type ProcessMember } from '@polder/test-support/process-cluster';
 import { createKeyFlags } from '../consensus.ts';
 import { Cluster, type StoreName, sendProbePut } from './cluster.ts';
-import { formatTimesTable, median } from './kv.ts';
+import { formatTimesTable } from './kv.ts';
 
 const PROTOCOLS = [
   { title: 'Raft', name: 'raft', members: 3 },
@@ -118,21 +118,6 @@ async function measureOutageMs(member: ProcessMember, startMs: number): Promise<
     if (timesMs[0] !== undefined) return timesMs[0];
   }
   throw new Error(`${member.name} exited, or acknowledged no write for a minute`);
-}
-
-export function formatFailover(reports: readonly FailoverResult[]): string {
-  const lines = [
-    'time from leader failure to the next acknowledged write, ms, default settings',
-    'killed: SIGKILL; vanished: SIGSTOP, so that its connections stay open',
-    'leader    store           median       min       max  rounds',
-  ];
-  for (const { title, loss, outagesMs } of reports) {
-    const figures = [median(outagesMs), outagesMs[0] ?? 0, outagesMs.at(-1) ?? 0].map((ms) =>
-      ms.toFixed(0).padStart(8),
-    );
-    lines.push([loss.padEnd(8), title.padEnd(12), ...figures, String(outagesMs.length).padStart(6)].join('  '));
-  }
-  return lines.join('\n');
 }
 
 /** Formats the Markdown table for docs/reference/benchmarks.md. */

@@ -1,23 +1,18 @@
-/**
- * Measures how the throughput and CPU cost of puts scale with the number of members, the value size and the number of
- * keys.
- */
-import { mkdirSync, statfsSync, writeFileSync } from 'node:fs';
+/** Measures how the throughput and CPU cost of puts scale with the number of members and the value size. */
+import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname } from 'node:path';
 import { formatInteger, formatQuotient, markdownTable } from '../markdown.ts';
 import { selectNames } from '../options.ts';
 import { Cluster, installedStores, type StoreName } from './cluster.ts';
 import { type LoadSummary, measureAlternating, summarize, warmUpByCount } from './kv.ts';
 import { LoadGenerator } from './load.ts';
-import { drawPanels, type Panel } from './log-chart.ts';
 import { createKvRequests, type Operation } from './requests.ts';
 
-const CHART_FILE = 'bench-profiles/growth.svg';
 const CALLERS = 64;
-const BASE_CONFIG = { members: 3, valueBytes: 256, keys: 1_000 } as const;
-const FULL_PLAN = { rounds: 3, sliceMs: 1_500, warmUpRequests: 40_000, maxKeys: Number.POSITIVE_INFINITY } as const;
-const QUICK_PLAN = { rounds: 1, sliceMs: 500, warmUpRequests: 4_000, maxKeys: 100_000 } as const;
+const BASE_CONFIG = { members: 3, valueBytes: 256 } as const;
+const KEYS = 1_000;
+const FULL_PLAN = { rounds: 3, sliceMs: 1_500, warmUpRequests: 40_000 } as const;
+const QUICK_PLAN = { rounds: 1, sliceMs: 500, warmUpRequests: 4_000 } as const;
 /** Time budget for the whole run. Data points that have not started by then are skipped. */
 const BUDGET_MS = 9 * 60_000;
 /** A data point is skipped if it would leave less free disk space than this. */
@@ -27,12 +22,10 @@ const MIN_FREE_BYTES = 2e9;
  * with a margin.
  */
 const DISK_AMPLIFICATION = 12;
-const COLORS = { polder: '#2f7fd6', etcd: '#d6802f' } as const;
 
 const AXES = [
   { name: 'members', title: 'members', values: [1, 3, 5, 7] },
   { name: 'valueBytes', title: 'bytes per value', values: [16, 256, 4_096, 16_384, 65_536] },
-  { name: 'keys', title: 'keys', values: [1_000, 10_000, 100_000, 1_000_000] },
 ] as const;
 
 type Plan = typeof FULL_PLAN | typeof QUICK_PLAN;
@@ -42,8 +35,6 @@ type PointConfig = Readonly<Record<Axis, number>>;
 interface StorePoint {
   readonly store: StoreName;
   readonly put: LoadSummary;
-  /** Disk usage of all members at the end. */
-  readonly diskBytes: number;
 }
 
 export interface Point {
@@ -55,8 +46,6 @@ export interface Point {
 }
 
 export interface GrowthReport {
-  readonly file: string;
-  readonly seconds: number;
   readonly points: readonly Point[];
 }
 
@@ -77,7 +66,7 @@ export async function benchGrowth(
     '--axis',
   );
   const plannedPoints = AXES.filter(({ name }) => selectedAxes.includes(name)).flatMap(({ name: axis, values }) =>
-    values.filter((value) => axis !== 'keys' || value <= plan.maxKeys).map((value) => ({ axis, value })),
+    values.map((value) => ({ axis, value })),
   );
   const startMs = performance.now();
   const points: Point[] = [];
@@ -95,9 +84,7 @@ export async function benchGrowth(
       value,
     });
   }
-  mkdirSync(dirname(CHART_FILE), { recursive: true });
-  writeFileSync(CHART_FILE, drawPanels(buildPanels(points), 2));
-  return { file: CHART_FILE, seconds: (performance.now() - startMs) / 1_000, points };
+  return { points };
 }
 
 /** Measures one data point. If that fails, the point is marked as skipped and the run continues. */
@@ -108,7 +95,7 @@ async function measurePoint(
 ): Promise<Pick<Point, 'measured' | 'missing'>> {
   if (elapsedMs > BUDGET_MS) return { measured: [], missing: 'the time budget was exhausted' };
   const { bavail, bsize } = statfsSync(tmpdir());
-  const requiredBytes = MIN_FREE_BYTES + config.keys * config.valueBytes * config.members * DISK_AMPLIFICATION;
+  const requiredBytes = MIN_FREE_BYTES + KEYS * config.valueBytes * config.members * DISK_AMPLIFICATION;
   if (bavail * bsize < requiredBytes)
     return { measured: [], missing: `free disk space is below ${(requiredBytes / 1e9).toFixed(0)} GB` };
   const loads: LoadGenerator<Operation>[] = [];
@@ -120,7 +107,7 @@ async function measurePoint(
         await LoadGenerator.start({
           cluster,
           createRequests: createKvRequests,
-          keys: config.keys,
+          keys: KEYS,
           valueBytes: config.valueBytes,
         }),
       );
@@ -141,7 +128,7 @@ async function warmUp(cluster: Cluster, plan: Plan): Promise<void> {
   const load = await LoadGenerator.start({
     cluster,
     createRequests: createKvRequests,
-    keys: BASE_CONFIG.keys,
+    keys: KEYS,
     valueBytes: BASE_CONFIG.valueBytes,
   });
   await warmUpByCount((durationMs) => load.run('put', CALLERS, durationMs), plan.warmUpRequests);
@@ -156,64 +143,29 @@ async function measure(loads: readonly LoadGenerator<Operation>[], plan: Plan): 
   return loads.map(({ cluster }, i) => ({
     store: cluster.name,
     put: summarize(slices[i] ?? []),
-    diskBytes: cluster.diskBytes(),
   }));
-}
-
-function buildPanels(points: readonly Point[]): Panel[] {
-  return AXES.filter(({ name }) => points.some(({ axis }) => axis === name)).flatMap(({ name, title }) => {
-    const axisPoints = points.filter(({ axis }) => axis === name);
-    const buildLines = (selectMetric: (put: LoadSummary) => number): Panel['lines'] =>
-      (['polder', 'etcd'] as const).map((store) => ({
-        name: store,
-        color: COLORS[store],
-        points: axisPoints.flatMap(({ value, measured }) => {
-          const storePoint = measured.find((each) => each.store === store);
-          return storePoint === undefined ? [] : [{ x: value, y: selectMetric(storePoint.put) }];
-        }),
-      }));
-    return [
-      { title: 'puts per second', xLabel: title, lines: buildLines((put) => put.opsPerSecond) },
-      { title: 'µs of server CPU per put', xLabel: title, lines: buildLines((put) => put.serverCpuUs) },
-    ];
-  });
-}
-
-export function formatGrowth({ file, seconds, points }: GrowthReport): string {
-  const lines = ['axis              value  store      puts/s    p99 ms  server µs/put  MB on disk'];
-  for (const { axis, value, measured, missing } of points) {
-    const label = `${axis.padEnd(12)}  ${String(value).padStart(9)}`;
-    if (missing !== null) lines.push(`${label}  NOT MEASURED: ${missing}`);
-    for (const { store, put, diskBytes } of measured) {
-      lines.push(
-        [
-          label,
-          store.padEnd(6),
-          put.opsPerSecond.toFixed(0).padStart(8),
-          put.p99Ms.toFixed(1).padStart(8),
-          put.serverCpuUs.toFixed(0).padStart(13),
-          (diskBytes / 1e6).toFixed(0).padStart(10),
-        ].join('  '),
-      );
-    }
-  }
-  return [...lines, `chart written to ${file}, after ${seconds.toFixed(0)} s`].join('\n');
 }
 
 /** Formats the Markdown table for docs/reference/benchmarks.md, with ratios to etcd. */
 export function formatGrowthTable({ points }: GrowthReport): string {
   const metrics: Record<string, (point: StorePoint) => number> = {
     throughput: ({ put }) => put.opsPerSecond,
-    p99: ({ put }) => put.p99Ms,
+    'p99 latency': ({ put }) => put.p99Ms,
     CPU: ({ put }) => put.serverCpuUs,
   };
-  const rows = points.map(({ axis, value, measured, missing }) => {
-    const [polder, etcd] = (['polder', 'etcd'] as const).map((name) => measured.find(({ store }) => store === name));
-    const title = `${AXES.find(({ name }) => name === axis)?.title}: ${formatInteger(value)}${missing === null ? '' : ` (${missing})`}`;
+  const formatTitle = ({ axis, value }: Point): string =>
+    `${AXES.find(({ name }) => name === axis)?.title}: ${formatInteger(value)}`;
+  const rows = points.map((point) => {
+    const [polder, etcd] = (['polder', 'etcd'] as const).map((name) =>
+      point.measured.find(({ store }) => store === name),
+    );
     return [
-      title,
+      formatTitle(point),
       ...Object.values(metrics).map((metric) => formatQuotient(polder && metric(polder), etcd && metric(etcd))),
     ];
   });
-  return markdownTable(['Polder / etcd', ...Object.keys(metrics)], rows);
+  const notes = points.flatMap((point) =>
+    point.missing === null ? [] : `Skipped ${formatTitle(point)}: ${point.missing}`,
+  );
+  return [markdownTable(['Polder / etcd', ...Object.keys(metrics)], rows), ...notes].join('\n\n');
 }

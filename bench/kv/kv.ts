@@ -1,12 +1,14 @@
 /**
- * Compares puts and reads of Polder and etcd, on clusters of equal size and under equal load. In each round, the stores
- * are measured one after the other, each for one short period (a slice). `callers` is the number of concurrent clients.
+ * Compares puts and reads of Polder and its peer, on clusters of equal size and under equal load. The peer is etcd, or
+ * the checkout in `--against`. In each round, the stores are measured one after the other, each for one short period
+ * (a slice). `callers` is the number of concurrent clients.
  */
 import { statfsSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { etcdVersion } from '@polder/test-support/etcd-process';
 import { formatInteger, formatQuotient, markdownTable } from '../markdown.ts';
-import { Cluster, installedStores } from './cluster.ts';
+import type { BenchOptions } from '../options.ts';
+import { Cluster, listContenders } from './cluster.ts';
 import { LoadGenerator, type Slice } from './load.ts';
 import { createKvRequests, type Operation } from './requests.ts';
 
@@ -48,7 +50,7 @@ export interface Row {
   /** Whether the members had just started, so that V8 had not optimized them. */
   readonly isCold: boolean;
   readonly polder: LoadSummary;
-  readonly etcd: LoadSummary | null;
+  readonly peer: LoadSummary | null;
 }
 
 export interface KvReport {
@@ -62,14 +64,20 @@ export interface KvReport {
   /** Whether the data was on tmpfs. */
   readonly memoryFileSystem: boolean;
   readonly etcdVersion: string | null;
+  /** The checkout that was the peer instead of etcd, if any. */
+  readonly against: string | null;
   readonly rows: readonly Row[];
 }
 
-export async function benchKv(progress: (line: string) => void, quick: boolean): Promise<KvReport> {
+export async function benchKv(
+  progress: (line: string) => void,
+  quick: boolean,
+  { against }: BenchOptions,
+): Promise<KvReport> {
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const generators: LoadGenerator<Operation>[] = [];
-  for (const name of installedStores()) {
-    const cluster = await Cluster.start({ name, members: MEMBERS });
+  for (const contender of listContenders(against)) {
+    const cluster = await Cluster.start({ ...contender, members: MEMBERS });
     generators.push(
       await LoadGenerator.start({ cluster, createRequests: createKvRequests, keys: KEYS, valueBytes: VALUE_BYTES }),
     );
@@ -78,9 +86,9 @@ export async function benchKv(progress: (line: string) => void, quick: boolean):
     progress(`measuring ${operation}, callers: ${callers}`);
     const measureFns = generators.map((generator) => (ms: number) => generator.run(operation, callers, ms));
     const slices = await (isCold ? measureSingleCaller(measureFns) : measureWarm(measureFns, callers, plan));
-    const [polder, etcd] = slices.map(summarize);
+    const [polder, peer] = slices.map(summarize);
     if (polder === undefined) throw new Error('Polder has no measurements');
-    return { operation, callers, isCold, polder, etcd: etcd ?? null };
+    return { operation, callers, isCold, polder, peer: peer ?? null };
   };
   const coldRow = await measureRow('put', 1, true);
   await warmUp(generators);
@@ -93,7 +101,7 @@ export async function benchKv(progress: (line: string) => void, quick: boolean):
     await generator.cluster.stop();
   }
   const common = { members: MEMBERS, valueBytes: VALUE_BYTES, keys: KEYS, rounds: plan.rounds, sliceMs: plan.sliceMs };
-  return { ...common, ...describeMachine(), rows };
+  return { ...common, ...describeMachine(), against, rows };
 }
 
 /** Returns the load average, file system type and etcd version. Call it at the end of a run. */
@@ -180,28 +188,11 @@ export function median(values: readonly number[]): number {
   return sorted[Math.floor(sorted.length / 2)] ?? 0;
 }
 
-export function formatKv(report: KvReport): string {
-  const { members, valueBytes, keys, rounds, sliceMs } = report;
-  const lines = [
-    `${members} members, ${valueBytes} B values, ${keys} keys, ${rounds} x ${sliceMs} ms per row, stores alternating, medians`,
-    'operation     callers  store   requests/s    p50 ms    p99 ms  server µs/request  loader µs  loader share',
-  ];
-  for (const row of report.rows) {
-    lines.push(formatLine(row, 'Polder', row.polder));
-    if (row.etcd === null) continue;
-    lines.push(formatLine(row, 'etcd', row.etcd), formatRatio(row.polder, row.etcd));
-  }
-  return [...lines, ...formatNotes(report)].join('\n');
-}
-
-/** Returns the footnotes for a table of results. */
-export function formatNotes(report: Pick<KvReport, 'load' | 'memoryFileSystem' | 'etcdVersion'>): string[] {
-  const baselineNote =
-    report.etcdVersion === null
-      ? 'NO BASELINE: etcd is not on PATH, so there is nothing to compare with. Install etcd and run again.'
-      : `etcd ${report.etcdVersion}; both: default settings, loopback, the same disk, the same load generator; final load average ${report.load.toFixed(1)}.`;
-  const tmpfsWarning = 'The data was on tmpfs, where fsync is free. Set TMPDIR to a directory on a disk.';
-  return report.memoryFileSystem ? [baselineNote, tmpfsWarning] : [baselineNote];
+/** Returns the footnote for a table that compares with etcd. */
+export function formatEtcdNote(report: Pick<KvReport, 'load' | 'etcdVersion'>): string {
+  return report.etcdVersion === null
+    ? 'NO BASELINE: etcd is not on PATH, so there is nothing to compare with. Install etcd and run again.'
+    : `etcd ${report.etcdVersion}; both: default settings, loopback, the same disk, the same load generator; final load average ${report.load.toFixed(1)}.`;
 }
 
 const OPERATION_LABELS: Readonly<Record<Operation, string>> = {
@@ -230,46 +221,20 @@ export function formatTimesTable(
 }
 
 /** Formats the Markdown table for docs/reference/benchmarks.md: throughput and CPU of both stores, and their ratios. */
-export function formatKvTable({ rows }: KvReport): string {
-  const columns = ['Polder/s', 'etcd/s', 'throughput', 'p99', 'Polder µs', 'etcd µs', 'CPU'];
-  const lines = rows.map(({ operation, callers, isCold, polder, etcd }) => {
-    const ratioToEtcd = (metric: (summary: LoadSummary) => number): string =>
-      etcd === null ? '' : (metric(polder) / metric(etcd)).toFixed(2);
-    return [
-      `${OPERATION_LABELS[operation]}${isCold ? ', cold' : ''}`,
-      String(callers),
-      formatInteger(polder.opsPerSecond),
-      etcd === null ? '' : formatInteger(etcd.opsPerSecond),
-      ratioToEtcd(({ opsPerSecond }) => opsPerSecond),
-      ratioToEtcd(({ p99Ms }) => p99Ms),
-      formatInteger(polder.serverCpuUs),
-      etcd === null ? '' : formatInteger(etcd.serverCpuUs),
-      ratioToEtcd(({ serverCpuUs }) => serverCpuUs),
-    ];
-  });
-  return markdownTable(['operation', 'callers', ...columns], lines);
-}
-
-function formatLine({ operation, callers, isCold }: Row, store: string, summary: LoadSummary): string {
-  return [
-    `${operation}${isCold ? ', cold' : ''}`.padEnd(12),
-    String(callers).padStart(7),
-    store.padEnd(6),
-    summary.opsPerSecond.toFixed(0).padStart(11),
-    summary.p50Ms.toFixed(2).padStart(8),
-    summary.p99Ms.toFixed(2).padStart(8),
-    summary.serverCpuUs.toFixed(1).padStart(17),
-    summary.loaderCpuUs.toFixed(1).padStart(9),
-    `${(summary.loaderShare * 100).toFixed(0)} %`.padStart(12),
-  ].join('  ');
-}
-
-function formatRatio(polder: LoadSummary, etcd: LoadSummary): string {
-  const ratios: readonly [number, number][] = [
-    [polder.opsPerSecond / etcd.opsPerSecond, 11],
-    [polder.p50Ms / etcd.p50Ms, 8],
-    [polder.p99Ms / etcd.p99Ms, 8],
-    [polder.serverCpuUs / etcd.serverCpuUs, 17],
-  ];
-  return `${' '.repeat(23)}ratio   ${ratios.map(([ratio, width]) => `x${ratio.toFixed(2)}`.padStart(width)).join('  ')}`;
+export function formatKvTable(report: KvReport): string {
+  const peerName = report.against === null ? 'etcd' : 'other';
+  const columns = ['throughput', 'p99 latency', 'CPU', 'Polder/s', `${peerName}/s`, 'Polder µs', `${peerName} µs`];
+  const lines = report.rows.map(({ operation, callers, isCold, polder, peer }) => [
+    `${OPERATION_LABELS[operation]}${isCold ? ', cold' : ''}`,
+    String(callers),
+    ...(['opsPerSecond', 'p99Ms', 'serverCpuUs'] as const).map((metric) =>
+      formatQuotient(polder[metric], peer?.[metric]),
+    ),
+    ...(['opsPerSecond', 'serverCpuUs'] as const).flatMap((metric) => [
+      formatInteger(polder[metric]),
+      peer === null ? '' : formatInteger(peer[metric]),
+    ]),
+  ]);
+  const note = report.against === null ? formatEtcdNote(report) : `Final load average: ${report.load.toFixed(1)}`;
+  return `${markdownTable([`Polder / ${peerName}`, 'callers', ...columns], lines)}\n\n${note}`;
 }

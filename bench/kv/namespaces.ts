@@ -63,16 +63,8 @@ export function setUpNetwork(ids: readonly number[]): void {
     ip('addr', 'add', `10.8.${id}.1/24`, 'dev', `client${id}`);
     ip('link', 'set', `client${id}`, 'up');
     ip('link', 'set', `peer${id}`, 'up');
-    attachToBridge(id);
+    ip('link', 'set', `peer${id}`, 'master', 'switch');
   }
-}
-
-export function attachToBridge(id: number): void {
-  ip('link', 'set', `peer${id}`, 'master', 'switch');
-}
-
-export function detachFromBridge(id: number): void {
-  ip('link', 'set', `peer${id}`, 'nomaster');
 }
 
 /** Drops all packets between two members without a trace, or ends that. */

@@ -9,7 +9,7 @@ import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
 import { Cluster, installedStores, type StoreName, sendProbePut } from './cluster.ts';
-import { formatTimesTable, median } from './kv.ts';
+import { formatTimesTable } from './kv.ts';
 import { findFreePorts, HOST } from './ports.ts';
 import { track, untrack } from './tracked-resources.ts';
 
@@ -47,7 +47,7 @@ export async function benchUp(progress: (line: string) => void, quick: boolean):
 }
 
 /** Measures `polder up`, which starts and supervises the members. */
-export async function measurePolderStart(nodeFlags: readonly string[] = []): Promise<number> {
+async function measurePolderStart(): Promise<number> {
   const basePort = await findFreePorts(2 * MEMBERS);
   const root = temporaryDirectory();
   const endpoints = Array.from({ length: MEMBERS }, (_, i) => ({ host: HOST, clientPort: basePort + 2 * i }));
@@ -56,7 +56,7 @@ export async function measurePolderStart(nodeFlags: readonly string[] = []): Pro
   const startMs = performance.now();
   // `polder up` records the most recent cluster in the state directory. Use a temporary directory, so that the user's
   // state is not overwritten.
-  const env = { ...process.env, XDG_STATE_HOME: root, NODE_OPTIONS: nodeFlags.join(' ') };
+  const env = { ...process.env, XDG_STATE_HOME: root };
   const child = spawn(command, args, { stdio: 'ignore', env });
   const exited = new Promise<void>((resolve) => {
     child.once('exit', () => resolve());
@@ -106,19 +106,6 @@ async function waitForFirstWrite(endpoints: readonly Endpoint[]): Promise<void> 
   });
   await Promise.race(attempts);
   if (!isWritten) throw new Error(`no write was acknowledged within ${START_TIMEOUT_MS / 1_000} s of the start`);
-}
-
-export function formatStartupText(reports: readonly StartupReport[]): string {
-  const lines = [
-    `time from starting ${MEMBERS} members on an empty directory to the first acknowledged write, ms`,
-    'store    median       min       max  rounds',
-  ];
-  for (const { store, firstWritesMs } of reports) {
-    const figures = [median(firstWritesMs), Math.min(...firstWritesMs), Math.max(...firstWritesMs)];
-    const cells = figures.map((ms) => ms.toFixed(0).padStart(8));
-    lines.push([store.padEnd(6), ...cells, String(firstWritesMs.length).padStart(6)].join('  '));
-  }
-  return lines.join('\n');
 }
 
 /** Formats the Markdown table for docs/reference/benchmarks.md. */

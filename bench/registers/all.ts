@@ -1,11 +1,11 @@
 /** Runs the parts of the `registers` benchmark that `--row` selects. */
 import { type BenchOptions, selectNames } from '../options.ts';
-import { compareWithCheckout, compareWithCouchDb, formatComparisonTable } from './comparisons.ts';
+import { compareWithCouchDb, formatComparisonTable } from './comparisons.ts';
 import { findCouchDb } from './couchdb.ts';
-import { benchRegisters, formatRegisters, formatRegistersTable } from './registers.ts';
+import { benchRegisters, formatRegistersTable } from './registers.ts';
 import { formatScaleTable, measureScale } from './scale.ts';
 
-const ROWS = ['levels', 'scale', 'against', 'couchdb'] as const;
+const ROWS = ['levels', 'scale', 'couchdb'] as const;
 
 /** Prints each part as soon as it is measured, and returns the data for `--json`. */
 export async function runRegistersBenchmarks(
@@ -22,26 +22,16 @@ export async function runRegistersBenchmarks(
   };
   if (rows.includes('levels')) {
     const levels = await benchRegisters(progress, quick);
-    record(levels, options.markdown ? formatRegistersTable(levels) : formatRegisters(levels));
+    record(levels, formatRegistersTable(levels));
   }
   if (rows.includes('scale')) {
     const keys = options.sizes[0] ?? (quick ? 100_000 : 1_000_000);
     const scale = await measureScale(progress, keys, options.minutes ?? (quick ? 0.5 : 10));
     record({ scale }, formatScaleTable(scale));
   }
-  if (rows.includes('against')) {
-    const against = options.against === null ? null : await compareWithCheckout(options.against, quick ? 1 : 3);
-    record(
-      { against },
-      against ? formatComparisonTable('other checkout', against) : 'To compare checkouts, add --against CHECKOUT.',
-    );
-  }
   if (rows.includes('couchdb')) {
     const couchdb = findCouchDb() === null ? null : await compareWithCouchDb();
-    record(
-      { couchdb },
-      couchdb ? formatComparisonTable('CouchDB', couchdb) : 'To compare with CouchDB, put couchdb on the PATH.',
-    );
+    record({ couchdb }, couchdb ? formatComparisonTable(couchdb) : 'To compare with CouchDB, put couchdb on the PATH.');
   }
   return report;
 }

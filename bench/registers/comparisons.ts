@@ -1,12 +1,11 @@
-/** Compares the registers with another checkout and with CouchDB. Both sides run at once, and take turns. */
+/** Compares the registers with CouchDB. Both sides run at once, and take turns. */
 import { Cluster } from '../kv/cluster.ts';
 import { type LoadSummary, measureAlternating, summarize } from '../kv/kv.ts';
-import { LoadGenerator, type Slice } from '../kv/load.ts';
+import { LoadGenerator } from '../kv/load.ts';
 import type { RequestTemplate } from '../kv/template.ts';
 import { formatInteger, markdownTable } from '../markdown.ts';
-import { Http1Connection } from '../rest/http1-connection.ts';
 import { createDatabase } from './couchdb.ts';
-import { createPolderRequests } from './requests.ts';
+import { Http1Connection } from './http1-connection.ts';
 
 const MEMBERS = 3;
 const CALLERS = 64;
@@ -23,15 +22,8 @@ export interface Comparison {
   readonly other: LoadSummary;
 }
 
-export function compareWithCheckout(other: string, clusterCount: number): Promise<Comparison[]> {
-  return compare(['eventual write', 'eventual read'], clusterCount, async (isOwn) => {
-    const cluster = await Cluster.start({ name: 'polder', members: MEMBERS, checkout: isOwn ? undefined : other });
-    return LoadGenerator.start({ ...DATASET, cluster, createRequests: createPolderRequests });
-  });
-}
-
 export function compareWithCouchDb(): Promise<Comparison[]> {
-  return compare(HTTP_OPERATIONS, 1, async (isOwn) => {
+  return compare(async (isOwn) => {
     const cluster = isOwn
       ? await Cluster.start({ name: 'polder', members: MEMBERS })
       : await Cluster.spawn({ name: 'couchdb', members: MEMBERS });
@@ -67,34 +59,27 @@ export function compareWithCouchDb(): Promise<Comparison[]> {
   });
 }
 
-/** The first operation also fills the store. Several clusters average out how V8 happens to optimize a process. */
-async function compare<Operation extends string>(
-  operations: readonly [Operation, ...Operation[]],
-  clusterCount: number,
-  start: (isOwn: boolean) => Promise<LoadGenerator<Operation>>,
-): Promise<Comparison[]> {
-  const rows = operations.map((operation) => ({ operation, own: [] as Slice[], other: [] as Slice[] }));
-  for (let i = 0; i < clusterCount; i++) {
-    const generators = [await start(true), await start(false)];
-    for (const generator of generators) await generator.preloadKeys(operations[0]);
-    for (const row of rows) {
-      const measures = generators.map((generator) => (ms: number) => generator.run(row.operation, CALLERS, ms));
-      await measureAlternating(measures, WARM_UP);
-      const [own = [], other = []] = await measureAlternating(measures, PLAN);
-      row.own.push(...own);
-      row.other.push(...other);
-    }
-    for (const generator of generators) {
-      generator.close();
-      await generator.cluster.stop();
-    }
+/** The first operation also fills the store. */
+async function compare(start: (isOwn: boolean) => Promise<LoadGenerator<HttpOperation>>): Promise<Comparison[]> {
+  const generators = [await start(true), await start(false)];
+  for (const generator of generators) await generator.preloadKeys(HTTP_OPERATIONS[0]);
+  const rows: Comparison[] = [];
+  for (const operation of HTTP_OPERATIONS) {
+    const measures = generators.map((generator) => (ms: number) => generator.run(operation, CALLERS, ms));
+    await measureAlternating(measures, WARM_UP);
+    const [own = [], other = []] = await measureAlternating(measures, PLAN);
+    rows.push({ operation, own: summarize(own), other: summarize(other) });
   }
-  return rows.map(({ operation, own, other }) => ({ operation, own: summarize(own), other: summarize(other) }));
+  for (const generator of generators) {
+    generator.close();
+    await generator.cluster.stop();
+  }
+  return rows;
 }
 
-export function formatComparisonTable(otherName: string, rows: readonly Comparison[]): string {
+export function formatComparisonTable(rows: readonly Comparison[]): string {
   return markdownTable(
-    [`${CALLERS} callers`, 'requests/s', otherName, 'throughput ratio', 'CPU ratio'],
+    ['Polder / CouchDB', 'Polder/s', 'CouchDB/s', 'throughput', 'CPU'],
     rows.map(({ operation, own, other }) => [
       operation,
       formatInteger(own.opsPerSecond),

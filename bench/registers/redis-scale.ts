@@ -7,8 +7,8 @@ import { promisify } from 'node:util';
 import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { waitFor } from '@polder/test-support/waiting';
-import { Redis } from '../client/redis.ts';
 import { HOST } from '../kv/ports.ts';
+import { Redis } from '../queue/redis.ts';
 
 const WAIT = { timeoutMs: 600_000, pollMs: 100 };
 const KEYS_PER_CHUNK = 1_000;

@@ -5,7 +5,7 @@
 import { Cluster, installedStores } from '../kv/cluster.ts';
 import {
   describeMachine,
-  formatNotes,
+  formatEtcdNote,
   type KvReport,
   type LoadSummary,
   type MeasureSlice,
@@ -160,22 +160,9 @@ class ReadRepairCounter {
   }
 }
 
-export function formatRegisters(report: RegistersReport): string {
-  const { members, valueBytes, keys, rounds, sliceMs, rows } = report;
-  const lines = [
-    `${members} members, ${valueBytes} B values, ${keys} keys per level, over gRPC; each row is the median of ${rounds} interleaved slices of ${sliceMs} ms`,
-    'operation       callers  requests/s    p50 ms    p99 ms  server µs/request  loader CPU %   vs KV put    vs etcd  RTTs per read',
-  ];
-  for (const row of rows) {
-    const findRate = (operation: RegisterRow['operation']): number | undefined =>
-      rows.find((each) => each.operation === operation && each.callers === row.callers)?.measured.opsPerSecond;
-    lines.push(formatRow(row, findRate('KV put'), findRate('etcd put')));
-  }
-  return [...lines, ...formatNotes(report)].join('\n');
-}
-
 /** Formats the table for docs/reference/benchmarks.md, with one row per operation and one column per caller count. */
-export function formatRegistersTable({ rows, load }: RegistersReport): string {
+export function formatRegistersTable(report: RegistersReport): string {
+  const { rows } = report;
   const callerCounts = [...new Set(rows.map(({ callers }) => String(callers)))];
   const etcdRows = rows.filter(({ operation }) => operation === 'etcd put');
   const header = [
@@ -194,28 +181,5 @@ export function formatRegistersTable({ rows, load }: RegistersReport): string {
       ...summaries.map(({ serverCpuUs }) => formatInteger(serverCpuUs)),
     ];
   });
-  return `${markdownTable(header, lines)}\n\nFinal load average: ${load.toFixed(1)}`;
-}
-
-function formatRow(
-  { operation, callers, measured, roundsPerRead }: RegisterRow,
-  kvRate?: number,
-  etcdRate?: number,
-): string {
-  const formatRatio = (baselineRate: number | undefined): string =>
-    baselineRate === undefined ? '' : `x${(measured.opsPerSecond / baselineRate).toFixed(2)}`;
-  return [
-    operation.padEnd(14),
-    String(callers).padStart(7),
-    measured.opsPerSecond.toFixed(0).padStart(10),
-    measured.p50Ms.toFixed(2).padStart(8),
-    measured.p99Ms.toFixed(2).padStart(8),
-    measured.serverCpuUs.toFixed(1).padStart(17),
-    `${(measured.loaderShare * 100).toFixed(0)} %`.padStart(12),
-    formatRatio(kvRate).padStart(10),
-    formatRatio(etcdRate).padStart(9),
-    (roundsPerRead?.toFixed(3) ?? '').padStart(13),
-  ]
-    .join('  ')
-    .trimEnd();
+  return `${markdownTable(header, lines)}\n\n${formatEtcdNote(report)}`;
 }

@@ -1,8 +1,8 @@
-/** `npm run bench -- resilience`: compares behaviour during outages and per-call overhead with similar libraries. */
+/** `npm run bench -- resilience`: compares the overhead of a call with similar libraries. */
 import { execFileSync } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
-import { formatOutages, type MeasuredOutage, measureOutages } from './outages.ts';
+import { formatInteger, formatQuotient, markdownTable } from '../markdown.ts';
 import { type BundleSize, measureBundleSizes } from './size.ts';
 import { GROUPS } from './subjects.ts';
 
@@ -21,19 +21,17 @@ interface Measurement {
 
 export interface ResilienceReport {
   readonly versions: Readonly<Record<string, string>>;
-  readonly outages: readonly MeasuredOutage[];
   readonly processes: number;
   readonly measured: readonly Measurement[];
   readonly sizes: readonly BundleSize[];
 }
 
-export async function benchResilience(progress: (line: string) => void): Promise<ResilienceReport> {
-  progress('resilience: the outages');
-  const outages = await measureOutages();
+export async function benchResilience(progress: (line: string) => void, quick: boolean): Promise<ResilienceReport> {
+  const processes = quick ? 1 : PROCESS_COUNT;
   const runs = new Map<string, { group: string; subject: string; ns: number[]; wrappers: number[] }>();
   // Interleaves the subjects, so that changing load on the machine affects all of them equally.
-  for (let round = 1; round <= PROCESS_COUNT; round++) {
-    progress(`resilience: round ${round} of ${PROCESS_COUNT}`);
+  for (let round = 1; round <= processes; round++) {
+    progress(`resilience: round ${round} of ${processes}`);
     for (const [group, subjects] of Object.entries(GROUPS)) {
       for (const subject of Object.keys(subjects)) {
         const run = runs.get(`${group}/${subject}`) ?? { group, subject, ns: [], wrappers: [] };
@@ -56,38 +54,30 @@ export async function benchResilience(progress: (line: string) => void): Promise
   }));
   return {
     versions: readLibraryVersions(),
-    outages,
-    processes: PROCESS_COUNT,
+    processes,
     measured,
     sizes: await measureBundleSizes(),
   };
 }
 
-export function formatResilience({ versions, outages, processes, measured, sizes }: ResilienceReport): string {
-  const libraries = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
-  const lines = [
-    'Resilience: two outages in virtual time',
-    '',
-    formatOutages(outages),
-    '',
-    `Resilience: ns per call, medians over ${processes} processes, compared with ${libraries.join(', ')}`,
-    '',
-    '| policy | library | ns | ratio to an empty wrapper | ratio to Polder |',
-    '|---|---|---:|---:|---:|',
-  ];
-  for (const { group, subject, ns, wrappers } of measured) {
-    const polderResult = findPolderResult(measured, group);
-    const ratio =
-      polderResult === undefined || subject === 'polder' ? '' : (wrappers / polderResult.wrappers).toFixed(1);
-    lines.push(`| ${group} | ${subject} | ${ns.toFixed(0)} | ${wrappers.toFixed(2)} | ${ratio} |`);
-  }
-  lines.push('', '| bundle | gzip |', '|---|---:|');
-  for (const { what, gzipBytes } of sizes) lines.push(`| ${what} | ${(gzipBytes / 1_000).toFixed(2)} kB |`);
-  return lines.join('\n');
-}
-
-function findPolderResult(measurements: readonly Measurement[], group: string): Measurement | undefined {
-  return measurements.find((each) => each.group === group && each.subject === 'polder');
+/** Formats the table for docs/reference/benchmarks.md, and the bundle sizes for README.md in this directory. */
+export function formatResilience({ versions, measured, sizes }: ResilienceReport): string {
+  const rows = Object.keys(GROUPS).map((group) => {
+    const findResult = (subject: string): Measurement | undefined =>
+      measured.find((each) => each.group === group && each.subject === subject);
+    const polder = findResult('polder');
+    return [
+      group,
+      polder === undefined ? '' : formatInteger(polder.ns),
+      ...COMPARED_LIBRARIES.map((name) => formatQuotient(polder?.wrappers, findResult(name)?.wrappers)),
+    ];
+  });
+  const libraries = COMPARED_LIBRARIES.map((name) => `${name} ${versions[name]}`);
+  const sizeRows = sizes.map(({ what, gzipBytes }) => [what, `${(gzipBytes / 1_000).toFixed(1)} kB`]);
+  return [
+    markdownTable(['time, Polder / peer', 'Polder, ns', ...libraries], rows),
+    markdownTable(['bundle, gzipped', 'size'], sizeRows),
+  ].join('\n\n');
 }
 
 function readLibraryVersions(): Record<string, string> {

@@ -170,5 +170,4 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, Subject>>>>
     },
   },
   'a failing call, after 1,000 failed calls': breakersAfterFailures(1_000),
-  'a failing call, after 30,000 failed calls': breakersAfterFailures(30_000),
 };

@@ -1,4 +1,4 @@
-import { formatNotes } from '../kv/kv.ts';
+import { formatEtcdNote } from '../kv/kv.ts';
 import { formatCompact, markdownTable } from '../markdown.ts';
 import type { RowResult, SizeReport } from './size.ts';
 import type { Cost } from './subject.ts';
@@ -7,21 +7,10 @@ const COLUMNS = ['Polder ms', 'etcd ms', 'time', 'CPU', 'memory', 'Polder put ms
 /** CPU times up to this value are not compared, because the kernel accounts CPU time in steps of 10 ms. */
 const MIN_CPU_MS = 1;
 
-export function formatSizeReport(report: SizeReport): string {
-  const rows = [['operation', 'size', ...COLUMNS], ...report.rows.map(formatCells)];
-  const widths = (rows[0] as string[]).map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)));
-  const lines = rows.map((row) =>
-    row
-      .map((cell, column) => (column === 0 ? cell.padEnd(widths[column] ?? 0) : cell.padStart(widths[column] ?? 0)))
-      .join('  '),
-  );
-  return [...lines, ...listFailures(report), ...formatNotes(report), `${report.seconds.toFixed(0)} s`].join('\n');
-}
-
 /** Formats the table for docs/reference/benchmarks.md. */
 export function formatSizeTable(report: SizeReport): string {
   const table = markdownTable(['operation', 'keys or watches', ...COLUMNS], report.rows.map(formatCells));
-  return [table, ...listFailures(report)].join('\n');
+  return [table, '', ...listFailures(report), formatEtcdNote(report)].join('\n');
 }
 
 function formatCells({ title, size, polder, etcd }: RowResult): string[] {

@@ -254,13 +254,13 @@ async function fill(subject: StoreUnderTest, keys: number): Promise<Revisions> {
   return { afterFill, beforeReplay };
 }
 
-export async function preparePutsWithWatches(subject: StoreUnderTest, watches: number): Promise<void> {
+async function preparePutsWithWatches(subject: StoreUnderTest, watches: number): Promise<void> {
   await subject.fill(PUTS_PLAN.keys);
   await watchUnrelatedPrefixes(subject, watches);
   await subject.putUnwatchedKeys(PUTS_PLAN.warmUp, PUTS_PLAN.callers);
 }
 
-export function measurePutsWithWatches(subject: StoreUnderTest): Promise<Cost> {
+function measurePutsWithWatches(subject: StoreUnderTest): Promise<Cost> {
   return subject.measure(() => subject.putUnwatchedKeys(PUTS_PLAN.puts, PUTS_PLAN.callers));
 }
 

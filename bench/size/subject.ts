@@ -56,8 +56,8 @@ export class StoreUnderTest {
     this.#probeConnection = probeConnection;
   }
 
-  static async start(name: ComparedStore, checkout?: string): Promise<StoreUnderTest> {
-    const cluster = await Cluster.start({ name, members: 1, checkout });
+  static async start(name: ComparedStore): Promise<StoreUnderTest> {
+    const cluster = await Cluster.start({ name, members: 1 });
     return new StoreUnderTest(name, cluster, await connectToMember(cluster), await connectToMember(cluster));
   }
 

@@ -1,6 +1,6 @@
 /**
  * Checks how a default `service()` handles an outage under two load models: closed loop (`waiting`) and open loop
- * (`steady`). `npm run bench -- resilience` compares it with other libraries.
+ * (`steady`). `npm run figures` compares it with other libraries.
  * In the result, `unheard` counts wasted requests, whose responses reached no caller. `recoveredS` is the number of
  * seconds from the end of the outage until goodput is back to normal.
  */

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
-import { readCpuMs, readDiskBytes, readResidentBytes } from '../kv/cluster.ts';
+import { readCpuMs, readResidentBytes } from '../kv/cluster.ts';
 import { HOST } from '../kv/ports.ts';
 import { track, untrack } from '../kv/tracked-resources.ts';
 
@@ -22,14 +22,12 @@ export function redisVersion(): string | null {
 export class Redis {
   readonly endpoint: string;
   readonly port: number;
-  readonly #directory: string;
   readonly #child: ChildProcess;
 
   private constructor(port: number, directory: string) {
     this.endpoint = `${HOST}:${port}`;
     this.port = port;
-    this.#directory = directory;
-    const settings = Object.entries({ ...SETTINGS, bind: HOST, port: String(port), dir: this.#directory });
+    const settings = Object.entries({ ...SETTINGS, bind: HOST, port: String(port), dir: directory });
     const flags = settings.flatMap(([name, value]) => [`--${name}`, value]);
     this.#child = spawn(...withParentDeathSignal(REDIS_COMMAND, flags), { stdio: ['ignore', 'pipe', 'inherit'] });
     track(this);
@@ -55,16 +53,8 @@ export class Redis {
     return readCpuMs(this.#child.pid as number);
   }
 
-  residentBytes(): number[] {
-    return [readResidentBytes(this.#child.pid as number)];
-  }
-
   peakResidentBytes(): number {
     return readResidentBytes(this.#child.pid as number, 'VmHWM');
-  }
-
-  diskBytes(): number {
-    return readDiskBytes(this.#directory);
   }
 
   async stop(): Promise<void> {

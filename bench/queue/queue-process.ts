@@ -3,23 +3,20 @@
  */
 import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
+import { resolve as resolvePath } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '@polder/client';
-import {
-  type Backlog,
-  type JobBatch,
-  type QueueCommands,
-  type QueueSubject,
-  serveCommands,
-  type Timing,
-} from './commands.ts';
+import { pathToFileURL } from 'node:url';
+import { type Backlog, type QueueSubject, serveCommands, type Timing } from './commands.ts';
 import { measureUsage, startQueues, startSteadyLoad } from './queue-service.ts';
 
-/** 100 bytes as JSON. */
-const VALUE = { text: 'v'.repeat(89) };
 /** 1,000 bytes as JSON. */
-const LARGE_VALUE = { text: 'v'.repeat(989) };
+const VALUE = { text: 'v'.repeat(989) };
 const JOBS_PER_BULK_ADD = 500;
+
+const [subject, endpoints = '', checkout = ''] = process.argv.slice(2);
+// The client is loaded by path, so that `--against` runs another checkout's client under the same workload.
+const clientUrl = pathToFileURL(resolvePath(checkout, 'packages/client/dist/index.js'));
+const { connect } = (await import(clientUrl.href)) as typeof import('@polder/client');
 
 /** Workers that are connected but not yet started. */
 interface WorkerPool {
@@ -29,10 +26,6 @@ interface WorkerPool {
 }
 
 interface Library {
-  add(queue: string): Promise<unknown>;
-  addMany(queue: string, count: number): Promise<unknown>;
-  /** Runs a worker until the store has recorded all completions. Resolves with a function that stops the worker. */
-  work(batch: JobBatch): Promise<() => Promise<unknown>>;
   addBacklog(backlog: Backlog): Promise<unknown>;
   connectWorkers(backlog: Backlog): Promise<WorkerPool>;
   storedBytes(): Promise<number | null>;
@@ -42,7 +35,7 @@ function runJob({ jobMs }: Backlog): Promise<void> {
   return jobMs === 0 ? Promise.resolve() : sleep(jobMs);
 }
 
-async function connectPolderWorkers(endpoints: string, backlog: Backlog): Promise<WorkerPool> {
+async function connectPolderWorkers(backlog: Backlog): Promise<WorkerPool> {
   const { queue, jobs, workers, concurrency, limitMs } = backlog;
   const open = (): ReturnType<typeof connect> => connect(endpoints.split(','), { timeout: '30s' });
   const stores = await Promise.all(Array.from({ length: workers }, open));
@@ -94,38 +87,24 @@ async function connectBullmqWorkers(connection: { host: string; port: number }, 
   };
 }
 
-async function openPolder(endpoints: string): Promise<Library> {
+async function openPolder(): Promise<Library> {
   const store = await connect(endpoints.split(','), { timeout: '30s' });
-  const add = (queue: string): Promise<unknown> => store.queue(queue).add(VALUE);
   return {
-    add,
-    addMany: (queue, count) => Promise.all(Array.from({ length: count }, () => add(queue))),
-    work: async ({ queue, jobs, concurrency }) => {
-      const controller = new AbortController();
-      let completedJobs = 0;
-      const handleJob = async (): Promise<void> => {
-        if (++completedJobs === jobs) controller.abort();
-      };
-      // Only when `work` resolves do we know that the completions are stored, so the measured time includes the
-      // worker's shutdown.
-      await store.queue(queue).work(handleJob, { concurrency, signal: controller.signal });
-      return async () => undefined;
-    },
     addBacklog: ({ queue, jobs, groups }) => {
       const groupKey = (index: number): string | undefined => (groups === 0 ? undefined : `key-${index % groups}`);
       return store
         .queue(queue)
-        .addAll(Array.from({ length: jobs }, (_, index) => ({ value: LARGE_VALUE, key: groupKey(index) })));
+        .addAll(Array.from({ length: jobs }, (_, index) => ({ value: VALUE, key: groupKey(index) })));
     },
-    connectWorkers: (backlog) => connectPolderWorkers(endpoints, backlog),
+    connectWorkers: connectPolderWorkers,
     storedBytes: async () =>
       Math.max(...(await store.status()).map((member) => (member.problem === undefined ? member.storedBytes : 0))),
   };
 }
 
-async function openBullmq(endpoint: string): Promise<Library> {
-  const { Queue, Worker } = await import('bullmq');
-  const { hostname: host, port } = new URL(`redis://${endpoint}`);
+async function openBullmq(): Promise<Library> {
+  const { Queue } = await import('bullmq');
+  const { hostname: host, port } = new URL(`redis://${endpoints}`);
   const connection = { host, port: Number(port) };
   const queues = new Map<string, InstanceType<typeof Queue>>();
   const getQueue = (name: string): InstanceType<typeof Queue> => {
@@ -135,22 +114,10 @@ async function openBullmq(endpoint: string): Promise<Library> {
     return queue;
   };
   return {
-    add: (queue) => getQueue(queue).add('job', VALUE),
-    addMany: (queue, count) =>
-      getQueue(queue).addBulk(Array.from({ length: count }, () => ({ name: 'job', data: VALUE }))),
-    work: ({ queue, jobs, concurrency }) =>
-      new Promise((resolve, reject) => {
-        const worker = new Worker(queue, async () => undefined, { connection, concurrency });
-        let completedJobs = 0;
-        worker.on('error', reject);
-        worker.on('completed', () => {
-          if (++completedJobs === jobs) resolve(() => worker.close());
-        });
-      }),
     addBacklog: async ({ queue, jobs }) => {
       for (let remaining = jobs; remaining > 0; remaining -= JOBS_PER_BULK_ADD) {
         const length = Math.min(remaining, JOBS_PER_BULK_ADD);
-        await getQueue(queue).addBulk(Array.from({ length }, () => ({ name: 'job', data: LARGE_VALUE })));
+        await getQueue(queue).addBulk(Array.from({ length }, () => ({ name: 'job', data: VALUE })));
       }
     },
     connectWorkers: (backlog) => connectBullmqWorkers(connection, backlog),
@@ -166,35 +133,14 @@ async function measure<Result>(run: () => Promise<Result>): Promise<[Timing, Res
   return [{ seconds: (performance.now() - startMs) / 1_000, cpuMs: (user + system) / 1_000 }, result];
 }
 
-const [subject, endpoints = ''] = process.argv.slice(2);
-const library = await { polder: openPolder, bullmq: openBullmq }[subject as QueueSubject](endpoints);
+const library = await { polder: openPolder, bullmq: openBullmq }[subject as QueueSubject]();
 
 /** The sockets opened since `prepare` began to connect its workers. Null until then. */
 let sockets: Socket[] | null = null;
 subscribe('net.client.socket', (message) => sockets?.push((message as { socket: Socket }).socket));
 let pool: WorkerPool;
 
-serveCommands<QueueCommands>({
-  add: async ({ queue, jobs, concurrency }) => {
-    let remaining = jobs;
-    const runCaller = async (): Promise<void> => {
-      while (remaining-- > 0) await library.add(queue);
-    };
-    const [timing] = await measure(() => Promise.all(Array.from({ length: concurrency }, runCaller)));
-    return timing;
-  },
-  fill: async ({ queue, jobs, concurrency }) => {
-    const [timing] = await measure(async () => {
-      for (let remaining = jobs; remaining > 0; remaining -= concurrency)
-        await library.addMany(queue, Math.min(remaining, concurrency));
-    });
-    return timing;
-  },
-  work: async (batch) => {
-    const [timing, stop] = await measure(() => library.work(batch));
-    await stop();
-    return timing;
-  },
+serveCommands({
   prepare: async (backlog) => {
     await library.addBacklog(backlog);
     sockets = [];

@@ -1,36 +1,6 @@
 /** The commands that the benchmark sends to a client process. Each command gets exactly one response. */
-import type { Slice } from '../kv/load.ts';
-
-/** The client libraries under test. `polder, batch` is Polder's client with batching enabled. */
-export const SUBJECTS = ['polder', 'polder, batch', 'etcd3', 'grpc-js'] as const;
-export type Subject = (typeof SUBJECTS)[number];
-export const OPERATIONS = ['get', 'put'] as const;
-export type Operation = (typeof OPERATIONS)[number];
-
-export const VALUE_BYTES = 256;
-export const KEY_COUNT = 1_000;
-
-export interface Commands {
-  /** Generates closed-loop load: each caller sends its next request as soon as the previous one completes. */
-  readonly load: {
-    readonly request: { readonly operation: Operation; readonly callers: number; readonly durationMs: number };
-    readonly response: Slice;
-  };
-  /** Watches the keys `PREFIX0`, `PREFIX1` and so on. Responds once every key has had an event. */
-  readonly watch: { readonly request: { readonly prefix: string; readonly keys: number }; readonly response: true };
-  /** Responds when this process holds the lock. */
-  readonly lock: { readonly request: string; readonly response: true };
-  readonly release: { readonly request: null; readonly response: true };
-}
 
 export type QueueSubject = 'polder' | 'bullmq';
-
-/** A batch of jobs for one queue. `concurrency` is the number of jobs that are added or processed at a time. */
-export interface JobBatch {
-  readonly queue: string;
-  readonly jobs: number;
-  readonly concurrency: number;
-}
 
 export interface Timing {
   readonly seconds: number;
@@ -62,12 +32,6 @@ export interface Usage {
 }
 
 export interface QueueCommands {
-  /** Adds jobs with concurrent callers, each of which adds one job at a time. */
-  readonly add: { readonly request: JobBatch; readonly response: Timing };
-  /** Adds jobs with the library's fastest bulk method. */
-  readonly fill: { readonly request: JobBatch; readonly response: Timing };
-  /** Starts a worker. Responds when the store has recorded the completion of the given number of jobs. */
-  readonly work: { readonly request: JobBatch; readonly response: Timing };
   /** Adds the backlog, and connects its workers without starting them. */
   readonly prepare: { readonly request: Backlog; readonly response: true };
   /** Runs the prepared workers until the store has recorded the completion of all jobs. */
@@ -87,17 +51,17 @@ export interface QueueCommands {
   readonly usage: { readonly request: null; readonly response: Usage };
 }
 
-export type RequestOf<Command> = Command extends { readonly request: infer Value } ? Value : never;
-export type ResponseOf<Command> = Command extends { readonly response: infer Value } ? Value : never;
+export type RequestOf<Type extends keyof QueueCommands> = QueueCommands[Type]['request'];
+export type ResponseOf<Type extends keyof QueueCommands> = QueueCommands[Type]['response'];
 
 /** Executes the benchmark's commands in a client process. The process exits when the benchmark does. */
-export function serveCommands<CommandMap>(
+export function serveCommands(
   handlers: {
-    [Type in keyof CommandMap]: (request: RequestOf<CommandMap[Type]>) => Promise<ResponseOf<CommandMap[Type]>>;
+    [Type in keyof QueueCommands]: (request: RequestOf<Type>) => Promise<ResponseOf<Type>>;
   },
 ): void {
   process.on('disconnect', () => process.exit());
-  process.on('message', ([type, request]: [keyof CommandMap, never]) => {
+  process.on('message', ([type, request]: [keyof QueueCommands, never]) => {
     // A failed command ends this process, and with it the benchmark.
     void handlers[type](request).then((response) => process.send?.(response));
   });

@@ -1,11 +1,14 @@
 /**
  * Measures how the queue scales with the number of workers and job groups. In each worker setup (selected with
- * `--shape`), Polder and BullMQ take turns draining a backlog of 1 kB jobs.
+ * `--shape`), Polder and its peer take turns draining a backlog of 1 kB jobs. The peer is BullMQ, or the checkout in
+ * `--against`.
  */
-import { median } from '../kv/kv.ts';
+import { describeMachine, median } from '../kv/kv.ts';
+import { formatInteger, formatQuotient, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import type { Backlog } from './commands.ts';
-import type { QueueUnderTest } from './compared-queues.ts';
+import { type QueueUnderTest, startComparedQueues, stopComparedQueues } from './compared-queues.ts';
+import { redisVersion } from './redis.ts';
 
 /** BullMQ runs every setup without job groups. */
 const WORKER_SETUPS = {
@@ -37,26 +40,49 @@ export interface DrainFigures {
 
 export type WorkersRow = WorkerSetup & {
   readonly jobMs: number;
-  /** Medians of the rounds, with one element per compared queue: Polder first, then BullMQ. */
+  /** Medians of the rounds, with one element per compared queue: Polder first, then its peer. */
   readonly measured: readonly DrainFigures[];
-  /** Polder's throughput as a ratio to BullMQ's, in each round. Empty without Redis. */
+  /** Polder's throughput as a ratio to its peer's, in each round. Empty without a peer. */
   readonly ratios: readonly number[];
 };
 
-export interface SetupSelection {
+interface SetupSelection {
   readonly setupNames: readonly SetupName[];
   readonly jobMs: readonly number[];
 }
 
 /** Throws if `--shape` or `--job-ms` has an unknown value. */
-export function selectWorkerSetups({ shapes, jobMs }: Pick<BenchOptions, 'shapes' | 'jobMs'>): SetupSelection {
+function selectWorkerSetups({ shapes, jobMs }: Pick<BenchOptions, 'shapes' | 'jobMs'>): SetupSelection {
   return {
     setupNames: selectNames(Object.keys(WORKER_SETUPS) as SetupName[], shapes, '--shape'),
     jobMs: selectNames(JOB_MS, jobMs, '--job-ms').map(Number),
   };
 }
 
-export async function benchWorkers(
+export interface QueueReport {
+  /** Null if there is neither another checkout nor a Redis for BullMQ. */
+  readonly peer: 'BullMQ' | 'other' | null;
+  readonly redisVersion: string | null;
+  readonly rows: readonly WorkersRow[];
+  /** The machine's load average at the end of the run. */
+  readonly load: number;
+}
+
+export async function benchQueue(
+  progress: (line: string) => void,
+  quick: boolean,
+  options: BenchOptions,
+): Promise<QueueReport> {
+  const selection = selectWorkerSetups(options);
+  const version = options.against === null ? redisVersion() : null;
+  const contenders = await startComparedQueues(options.against, version !== null);
+  const rows = await benchWorkers(contenders, selection, progress, quick);
+  await stopComparedQueues(contenders);
+  const peer = options.against === null ? 'BullMQ' : 'other';
+  return { peer: contenders.length > 1 ? peer : null, redisVersion: version, rows, load: describeMachine().load };
+}
+
+async function benchWorkers(
   contenders: readonly QueueUnderTest[],
   selection: SetupSelection,
   progress: (line: string) => void,
@@ -67,21 +93,23 @@ export async function benchWorkers(
   const runRound = async ({ workers, concurrency, groups }: WorkerSetup, jobMs: number): Promise<DrainFigures[]> => {
     const backlog = { queue: `q${++queueCount}`, jobs, workers, concurrency, groups, jobMs, limitMs };
     const figures: DrainFigures[] = [];
-    for (const contender of contenders) figures.push(await drain(contender, backlog));
+    // The order alternates, so that neither queue always runs during the other's deferred work.
+    const order = queueCount % 2 === 0 ? [...contenders.entries()].reverse() : contenders.entries();
+    for (const [index, contender] of order) figures[index] = await drain(contender, backlog);
     return figures;
   };
   const rows: WorkersRow[] = [];
   for (const name of selection.setupNames) {
     const setup = WORKER_SETUPS[name];
-    progress(`client: queue, shape ${name}`);
+    progress(`queue: shape ${name}`);
     const warmUpRounds = rows.length === 0 ? FIRST_WARM_UP_ROUNDS : 1;
     for (let round = 0; round < warmUpRounds; round++) await runRound(setup, 0);
     for (const jobMs of selection.jobMs) {
       const results: DrainFigures[][] = [];
       for (let round = 0; round < rounds; round++) results.push(await runRound(setup, jobMs));
       const measured = contenders.map((_, index) => computeMedians(results.flatMap((figures) => figures[index] ?? [])));
-      const ratios = results.flatMap(([polder, bullmq]) =>
-        polder === undefined || bullmq === undefined ? [] : polder.donePerSecond / bullmq.donePerSecond,
+      const ratios = results.flatMap(([polder, peer]) =>
+        polder === undefined || peer === undefined ? [] : polder.donePerSecond / peer.donePerSecond,
       );
       rows.push({ ...setup, jobMs, measured, ratios });
     }
@@ -116,4 +144,55 @@ function computeMedians(rounds: readonly DrainFigures[]): DrainFigures {
     bytesRead: median(rounds.map(({ bytesRead }) => bytesRead)),
     historyBytes: historySizes.length === 0 ? null : median(historySizes),
   };
+}
+
+/** Formats the throughput ratios for docs/reference/benchmarks.md, and then each row's rates and costs per job. */
+export function formatQueueTables({ peer, redisVersion: version, rows, load }: QueueReport): string {
+  const durations = [...new Set(rows.map(({ jobMs }) => `jobs of ${jobMs} ms`))];
+  const ratioRows = [...new Set(rows.map(formatSetup))].map((setup) => [
+    setup,
+    ...rows.filter((row) => formatSetup(row) === setup).map(({ ratios }) => formatRatios(ratios)),
+  ]);
+  const costHeader = [
+    'job, ms',
+    'Polder/s',
+    'peer/s',
+    'CPU µs: workers',
+    'members',
+    'CPU / peer: workers',
+    'servers',
+    'kB read',
+    'kB of history',
+  ];
+  return [
+    peer === null
+      ? 'NO BASELINE: redis-server is not on PATH, so BullMQ is skipped. Install it (Debian: redis-server) and run again.'
+      : markdownTable([`workers × concurrency, Polder / ${peer}`, ...durations], ratioRows),
+    markdownTable(['workers × concurrency', ...costHeader], rows.map(formatCosts)),
+    `${version === null ? '' : `Redis ${version}. `}Final load average: ${load.toFixed(1)}`,
+  ].join('\n\n');
+}
+
+function formatSetup({ workers, concurrency, groups }: WorkerSetup): string {
+  return `${workers} × ${concurrency}${groups === 0 ? '' : `, ${groups} keys`}`;
+}
+
+function formatRatios(ratios: readonly number[]): string {
+  const range = ratios.length > 1 ? ` (${Math.min(...ratios).toFixed(2)}–${Math.max(...ratios).toFixed(2)})` : '';
+  return `${median(ratios).toFixed(2)}${range}`;
+}
+
+function formatCosts(row: WorkersRow): string[] {
+  const [polder, peer] = row.measured as readonly [DrainFigures, DrainFigures?];
+  return [
+    formatSetup(row),
+    String(row.jobMs),
+    formatInteger(polder.donePerSecond),
+    peer === undefined ? '' : formatInteger(peer.donePerSecond),
+    formatInteger(polder.clientCpuUs),
+    formatInteger(polder.serverCpuUs),
+    formatQuotient(polder.clientCpuUs, peer?.clientCpuUs),
+    formatQuotient(polder.serverCpuUs, peer?.serverCpuUs),
+    ...[polder.bytesRead, polder.historyBytes].map((bytes) => (bytes === null ? '' : (bytes / 1_000).toFixed(2))),
+  ];
 }

@@ -2,18 +2,17 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { withParentDeathSignal } from '@polder/test-support/child-processes';
-import { readResidentBytes } from '../kv/cluster.ts';
 import { track, untrack } from '../kv/tracked-resources.ts';
-import type { Commands, QueueCommands, QueueSubject, RequestOf, ResponseOf, Subject } from './commands.ts';
+import type { QueueCommands, QueueSubject, RequestOf, ResponseOf } from './commands.ts';
 
 /** A handle to a child process that runs the benchmark's subject: the client library being measured. */
-export class SubjectProcess<CommandMap = Commands> {
+export class SubjectProcess {
   readonly #child: ChildProcess;
   readonly #exitRejection: Promise<never>;
 
-  private constructor(program: string, subject: string, endpoint: string) {
-    const file = resolve(import.meta.dirname, program);
-    const [command, args] = withParentDeathSignal(process.execPath, [file, subject, endpoint]);
+  private constructor(subject: QueueSubject, endpoints: string, checkout: string) {
+    const file = resolve(import.meta.dirname, 'queue-process.ts');
+    const [command, args] = withParentDeathSignal(process.execPath, [file, subject, endpoints, checkout]);
     this.#child = spawn(command, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], serialization: 'advanced' });
     this.#exitRejection = once(this.#child, 'exit').then(() => {
       throw new Error(`the client process for "${subject}" exited`);
@@ -22,35 +21,21 @@ export class SubjectProcess<CommandMap = Commands> {
     track(this);
   }
 
-  static async start(subject: Subject, endpoint: string): Promise<SubjectProcess> {
-    const client = new SubjectProcess('subject-process.ts', subject, endpoint);
-    await client.#nextResponse();
-    return client;
-  }
-
   /** `endpoints` is a comma-separated list. With `checkout`, the process runs that checkout's client. */
   static async startQueue(
     subject: QueueSubject,
     endpoints: string,
-    checkout?: string,
-  ): Promise<SubjectProcess<QueueCommands>> {
-    const folder = checkout === undefined ? import.meta.dirname : resolve(checkout, 'bench/client');
-    const client = new SubjectProcess<QueueCommands>(resolve(folder, 'queue-process.ts'), subject, endpoints);
+    checkout = resolve(import.meta.dirname, '../..'),
+  ): Promise<SubjectProcess> {
+    const client = new SubjectProcess(subject, endpoints, checkout);
     await client.#nextResponse();
     return client;
   }
 
   /** Sends a command. Only one command may be in flight at a time. */
-  send<Type extends keyof CommandMap>(
-    type: Type,
-    request: RequestOf<CommandMap[Type]>,
-  ): Promise<ResponseOf<CommandMap[Type]>> {
+  send<Type extends keyof QueueCommands>(type: Type, request: RequestOf<Type>): Promise<ResponseOf<Type>> {
     this.#child.send([type, request]);
-    return this.#nextResponse() as Promise<ResponseOf<CommandMap[Type]>>;
-  }
-
-  residentBytes(): number {
-    return readResidentBytes(this.#child.pid as number);
+    return this.#nextResponse() as Promise<ResponseOf<Type>>;
   }
 
   async stop(): Promise<void> {
