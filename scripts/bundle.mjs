@@ -3,7 +3,7 @@
 // The output is ASCII-only CommonJS: it starts faster than ES modules, and V8 stores ASCII source in half the memory.
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative, sep } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { rolldown } from 'rolldown';
 
 const packages = join(dirname(dirname(fileURLToPath(import.meta.url))), 'packages');
@@ -66,3 +66,9 @@ const licences = new Set(
 writeFileSync(join(staging, 'LICENSES.txt'), [...licences].toSorted().join('\n\n'));
 rmSync(target, { recursive: true, force: true });
 renameSync(staging, target);
+
+const load = (name) => import(pathToFileURL(join(dist, name)).href);
+const [{ writeCommandIndex }, { buildProgram }, { createProcessTerminal }] = await Promise.all(
+  ['command-index.js', 'program.js', 'terminal.js'].map(load),
+);
+writeCommandIndex(await buildProgram(undefined, createProcessTerminal(), () => {}));

@@ -1,4 +1,4 @@
-import { execFile } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -145,6 +145,20 @@ test('the command runs when Node’s compile cache is not writable', async () =>
   await expect(start('zoo', '--help')).resolves.toMatchObject({ stderr: '', stdout: expect.stringContaining('zoo') });
   await expect(start('status')).rejects.toMatchObject({ code: 3, stderr: expect.stringMatching(/^error: No cluster/) });
 });
+
+test.each([[['--help']], [['--version']], [['hnut', 'get']], [[]]])(
+  'polder %j prints what the whole program would, without loading it',
+  async (args) => {
+    const hook = `import m from 'node:module';
+      m.registerHooks({ load(url, context, next) { if (url.endsWith('/main.js')) process.exit(99); return next(url, context); } })`;
+    const flags = ['--import', `data:text/javascript,${encodeURIComponent(hook)}`];
+    const start = (...command: string[]) => {
+      const { status, stdout, stderr } = spawnSync(process.execPath, [...command, ...args], { encoding: 'utf8' });
+      return { status, stdout, stderr };
+    };
+    expect(start(...flags, PROGRAM)).toEqual(start(join(PROGRAM, '../../dist/main.js')));
+  },
+);
 
 test('an old version of Node gets a clear error', async () => {
   const oldNodeShim = 'import m from "node:module"; m.enableCompileCache = undefined; m.syncBuiltinESMExports()';

@@ -5,9 +5,20 @@
  *
  * These did not speed up startup: changing V8's heap size, using fewer threads, disabling the optimizing compiler.
  */
-import { CLUSTER_COMMAND_GROUPS } from './cluster-groups.ts';
+import { CLUSTER_COMMAND_GROUPS, type CommandGroup } from './cluster-groups.ts';
+import { readCommandIndex } from './command-index.ts';
 import { runProcess } from './run-process.ts';
 
-const [, , command = ''] = process.argv;
-if (CLUSTER_COMMAND_GROUPS.some(({ commands }) => commands.includes(command))) void runProcess(CLUSTER_COMMAND_GROUPS);
-else void import('./main.ts');
+function isNamed(groups: readonly CommandGroup[], words: readonly string[]): boolean {
+  return groups.some(({ commands }) => commands.some((command) => words.includes(command)));
+}
+
+const args = process.argv.slice(2);
+if (isNamed(CLUSTER_COMMAND_GROUPS, args.slice(0, 1))) {
+  void runProcess(CLUSTER_COMMAND_GROUPS);
+} else {
+  const index = readCommandIndex();
+  // The command may follow `help` or `--`. After any other word, the arguments belong to a mistyped command.
+  const words = args.filter((arg) => !arg.startsWith('-') && arg !== 'help').slice(0, 1);
+  void (isNamed(index, words) ? import('./main.ts') : runProcess(index));
+}
