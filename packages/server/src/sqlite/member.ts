@@ -137,7 +137,9 @@ export class SqliteMember implements WritingMember {
   }
 }
 
-function captureResult<Value>(work: () => Value): { readonly value: Value } | { readonly error: unknown } {
+export type Outcome<Value> = { readonly value: Value } | { readonly error: unknown };
+
+export function captureResult<Value>(work: () => Value): Outcome<Value> {
   try {
     return { value: work() };
   } catch (error) {

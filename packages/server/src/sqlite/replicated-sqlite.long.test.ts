@@ -196,3 +196,18 @@ it('snapshot() makes the database durable on demand', async () => {
   await db.snapshot();
   expect(db.health().snapshotIndex).toBe(appliedIndex);
 });
+
+it.each([true, false])('a read returns ordinary objects that share no memory (local: %s)', async (local) => {
+  const db = await startSingleMember();
+  const read = () =>
+    db.read(
+      (sql) => {
+        const query = sql.prepare("select x'01' as bytes");
+        return [query.get(), ...query.all(), ...query.iterate()];
+      },
+      { local },
+    );
+  for (const row of await read()) (row?.['bytes'] as Uint8Array).fill(0);
+  expect(await read()).toStrictEqual(Array(3).fill({ bytes: Uint8Array.of(1) }));
+  for (const row of await read()) expect(Object.getPrototypeOf(row)).toBe(Object.prototype);
+});

@@ -12,10 +12,10 @@ import {
   WAIT_OPTIONS,
   WELL_FORMED_STRING,
 } from '../base/arguments.ts';
+import { ignoreRejection } from '../embed/state-machine/callbacks.ts';
 import { type OnDiskOptions, startOnDiskHost } from '../embed/state-machine/disk/replicated-on-disk.ts';
 import type { Health } from '../embed/state-machine/health.ts';
 import type { ReplicaStatus } from '../embed/state-machine/replicated.ts';
-import { runQuery } from '../embed/state-machine/replicated-machine.ts';
 import type { NotAsync } from '../embed/state-machine/state-machine.ts';
 import type { CallOptions } from '../host/calls.ts';
 import { HostedMember } from '../host/hosted-member.ts';
@@ -24,7 +24,7 @@ import { writeBackup } from './backup.ts';
 import { PAGES_VERSION } from './machine/commands.ts';
 import { type MachineListener, SqliteMachine } from './machine/machine.ts';
 import { Maintenance } from './maintenance.ts';
-import { type HostedSqlite, SqliteMember } from './member.ts';
+import { captureResult, type HostedSqlite, type Outcome, SqliteMember } from './member.ts';
 import { planFolder } from './migrations/folder-plan.ts';
 import { migrate, VACUUM } from './migrations/migrate.ts';
 import { type MigrateOptions, type Migration, type MigrationPlan, planMigrations } from './migrations/migration.ts';
@@ -287,16 +287,16 @@ export class ReplicatedSqlite extends HostedMember {
   ): Promise<Result> {
     checkArgument(FUNCTION, query, 'query');
     checkArgument(READ_OPTIONS, options, 'options');
-    const context = new AsyncResource('PolderRead');
-    const outcome = await this.#whenReadable(
-      (machine) =>
-        runQuery(
-          () => null,
-          () => context.runInAsyncScope(() => machine.reader.read(query)),
-        ),
-      options,
-    );
-    if (outcome.type === 'answer') return outcome.value as Result;
+    const run = ({ reader }: SqliteMachine): Outcome<Result> =>
+      captureResult(() => ignoreRejection(reader.read(query)));
+    let outcome: Outcome<Result>;
+    if (options.local === true) {
+      outcome = run(this.#member.publish());
+    } else {
+      const context = new AsyncResource('PolderRead');
+      outcome = await this.#member.readLinearizably((machine) => context.runInAsyncScope(run, null, machine), options);
+    }
+    if ('value' in outcome) return outcome.value;
     this.#maintenance.onReadError(outcome.error);
     throw outcome.error;
   }
@@ -349,10 +349,11 @@ export class ReplicatedSqlite extends HostedMember {
   ): Promise<Value> {
     const deadlineMs = this.#member.clock.nowMs() + options.timeoutMs;
     for (;;) {
-      const machine = await this.#whenReadable((current) => current, {
-        ...options,
-        timeoutMs: deadlineMs - this.#member.clock.nowMs(),
-      });
+      const timeoutMs = deadlineMs - this.#member.clock.nowMs();
+      const machine =
+        options.local === true
+          ? this.#member.publish()
+          : await this.#member.readLinearizably((current) => current, { ...options, timeoutMs });
       const { path } = machine;
       try {
         return await read(machine, deadlineMs - this.#member.clock.nowMs());
@@ -362,10 +363,6 @@ export class ReplicatedSqlite extends HostedMember {
         if (!wasFileReplaced || this.#member.clock.nowMs() >= deadlineMs) throw error;
       }
     }
-  }
-
-  #whenReadable<Value>(use: (machine: SqliteMachine) => Value, options: SqliteReadOptions): Value | Promise<Value> {
-    return options.local === true ? use(this.#member.publish()) : this.#member.readLinearizably(use, options);
   }
 }
 

@@ -20,7 +20,8 @@ export class Connection {
   readonly context: Exclude<SqlContext, 'migration'>;
   /** Hides the previous caller's rowid and change count. It is null for a connection that only reads. */
   readonly resetCounters: (() => void) | null;
-  readonly #cache = new Map<string, StatementSync>();
+  /** One map for each combination of options, because a key that includes them would be hashed anew on every call. */
+  readonly #caches = Array.from({ length: 4 }, () => new Map<string, StatementSync>());
 
   constructor(database: DatabaseSync, context: Connection['context']) {
     this.database = database;
@@ -33,18 +34,19 @@ export class Connection {
    * count.
    */
   clearCache(): void {
-    this.#cache.clear();
+    for (const cache of this.#caches) cache.clear();
   }
 
   prepare(text: string, options: PrepareOptions, onClassified: (kind: StatementKind) => void): StatementSync {
-    const key = `${Number(options.readBigInts === true) + 2 * Number(options.returnArrays === true)}${text}`;
-    const cached = this.#cache.get(key);
+    const cacheIndex = Number(options.readBigInts === true) + 2 * Number(options.returnArrays === true);
+    const cache = this.#caches[cacheIndex] as Map<string, StatementSync>;
+    const cached = cache.get(text);
     if (cached !== undefined) return cached;
     const kind = checkStatement(text, this.context);
     onClassified(kind);
     const statement = this.compile(text, options);
-    if (kind === 'schema' || this.#cache.size >= MAX_CACHED_STATEMENTS) this.clearCache();
-    if (kind === 'data') this.#cache.set(key, statement);
+    if (kind === 'schema' || cache.size >= MAX_CACHED_STATEMENTS) this.clearCache();
+    if (kind === 'data') cache.set(text, statement);
     return statement;
   }
 
@@ -98,14 +100,28 @@ export class ConnectionScope {
       }
     });
     return {
-      get: (...values) => this.#runInScope(() => statement.get(...(adaptBindings(values) as []))),
-      all: (...values) => this.#runInScope(() => statement.all(...(adaptBindings(values) as []))),
+      get: (...values) => this.#runInScope(() => this.#adaptRow(statement.get(...(adaptBindings(values) as [])))),
+      all: (...values) => this.#runInScope(() => this.#adaptRows(statement.all(...(adaptBindings(values) as [])))),
       run: (...values) => this.#runInScope(() => this.#run(statement, adaptBindings(values) as [])),
       columns: () => this.#runInScope(() => withColumnSupport(statement).columns()),
       // Compile a separate statement, because another use of the cached statement would reset the iterator.
       iterate: (...values) =>
         this.#runInScope(() => this.#iterate(this.#connection.compile(text, options), adaptBindings(values) as [])),
     };
+  }
+
+  /**
+   * Gives a row, which `node:sqlite` creates without a prototype, that of an ordinary object. A transaction needs none,
+   * because its result is copied.
+   */
+  #adaptRow<Row>(row: Row): Row {
+    const isBare = this.#connection.context === 'read' && row !== undefined && !Array.isArray(row);
+    return isBare ? (Object.setPrototypeOf(row, Object.prototype) as Row) : row;
+  }
+
+  #adaptRows<Row>(rows: Row[]): Row[] {
+    for (const row of rows) this.#adaptRow(row);
+    return rows;
   }
 
   #run(statement: StatementSync, values: []): ReturnType<Statement['run']> {
@@ -124,7 +140,7 @@ export class ConnectionScope {
     };
     const next = (): IteratorResult<unknown> => {
       const result = this.#runInScope(() => (this.#iterators.has(rows) ? rows.next() : close()));
-      return result.done === true ? close() : result;
+      return result.done === true ? close() : { done: false, value: this.#adaptRow(result.value) };
     };
     // This prototype has the iterator helpers, such as `toArray`.
     return Object.assign(Object.create(ITERATOR_PROTOTYPE) as Iterable<unknown>, { next, return: close });
