@@ -20,6 +20,8 @@ export interface PageRequest {
   /** Bounds on the timestamps of the sort keys. */
   readonly fromMs?: number | undefined;
   readonly toMs?: number | undefined;
+  /** The first key to read, if it is not the first with the timestamp `fromMs`. */
+  readonly fromKey?: string | undefined;
   readonly keysOnly?: boolean;
 }
 
@@ -42,10 +44,10 @@ export class FolderCursor {
     return Number.isFinite(this.#windowMs);
   }
 
-  buildRead({ limit, fromMs, toMs = Number.POSITIVE_INFINITY, keysOnly = false }: PageRequest): Operation {
+  buildRead({ limit, fromMs, fromKey, toMs = Number.POSITIVE_INFINITY, keysOnly = false }: PageRequest): Operation {
     const folder = this.#folder;
     const endMs = Math.min(toMs, Math.max(this.#lastTimestampMs, fromMs ?? 0) + this.#windowMs);
-    const from = fromMs === undefined ? folder : `${folder}${formatTime(fromMs)}`;
+    const from = fromKey ?? (fromMs === undefined ? folder : `${folder}${formatTime(fromMs)}`);
     const to = Number.isFinite(endMs) ? `${folder}${formatTime(endMs)}` : prefixEnd(folder);
     return getWithLimits({ from, to }, { limit, keysOnly });
   }

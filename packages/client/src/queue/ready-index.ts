@@ -10,10 +10,10 @@ import { FolderCursor, readPages } from './cursor.ts';
 import { type JobEntry, parseEntry } from './entries.ts';
 import { PRIORITIES } from './keys.ts';
 import type { WorkerScope } from './maintenance-task.ts';
-import { extractSortKey, parseTimestamp } from './sort-keys.ts';
+import { extractSortKey, hashSortKey, ownerRank, parseTimestamp } from './sort-keys.ts';
 
 const MIN_PAGE_SIZE = 16;
-const MAX_PAGE_SIZE = 512;
+const MAX_PAGE_SIZE = 1_024;
 const MAX_LIVE_ENTRIES = 600;
 /** How long a page stays cached if this worker claims nothing from it. */
 const PAGE_TTL_MS = 50;
@@ -28,6 +28,11 @@ const MIN_FULL_READ_INTERVAL_MS = 500;
 /** The interval between periodic full reads, as a multiple of the time that the last one took. */
 const FULL_READ_INTERVAL_FACTOR = 20;
 const WATCH_RETRY_MS = 250;
+/**
+ * With this many workers, a page holds few jobs of each, and those of slower workers soon fill it. Between full reads, a
+ * worker therefore continues after its last page (Q7 in SPEC.md).
+ */
+const MIN_WORKERS_TO_READ_ON = 8;
 
 export interface Candidate {
   readonly key: string;
@@ -35,6 +40,8 @@ export interface Candidate {
   readonly entry: JobEntry;
   /** When this worker first saw the entry, by its monotonic clock. */
   readonly firstSeenMs: number;
+  /** The `hashSortKey` of the entry. */
+  readonly shardHash: number;
 }
 
 interface Lane {
@@ -42,6 +49,8 @@ interface Lane {
   floorMs: number;
   /** Whether the lane has entries beyond the last page that was read. */
   hasMore: boolean;
+  /** The furthest key that was read since the worker last reached the end of the lane. */
+  furthestKey: string | undefined;
 }
 
 export class ReadyIndex {
@@ -49,6 +58,8 @@ export class ReadyIndex {
   readonly #onChange: () => void;
   readonly #lanes: readonly Lane[];
   #candidates = new Map<string, Candidate>();
+  /** The result of the last full read. It remembers how long the oldest jobs have waited while the worker reads on. */
+  #oldestCandidates = new Map<string, Candidate>();
   #watchController: LinkedController | null = null;
   #pageExpiresMs = 0;
   #nextFullReadMs = 0;
@@ -61,6 +72,7 @@ export class ReadyIndex {
       cursor: new FolderCursor(scope.keys.lane(priority)),
       floorMs: 0,
       hasMore: false,
+      furthestKey: undefined,
     }));
   }
 
@@ -90,14 +102,14 @@ export class ReadyIndex {
     const limit = Math.min(MAX_PAGE_SIZE, Math.max(MIN_PAGE_SIZE, Math.ceil(size))) + quarantinedCount;
     const hasReachedEnd = (): boolean => !this.#lanes.some(({ hasMore }) => hasMore);
     if (clock.monotonicMs() < this.#nextFullReadMs) {
-      await this.#read(limit, false);
-      if (!hasReachedEnd()) return;
+      const revision = await this.#read(limit, false);
+      if (revision !== null && !hasReachedEnd()) return;
     }
     const startedMs = clock.monotonicMs();
     const revision = await this.#read(limit, true);
     const elapsedMs = clock.monotonicMs() - startedMs;
     this.#nextFullReadMs = startedMs + Math.max(MIN_FULL_READ_INTERVAL_MS, FULL_READ_INTERVAL_FACTOR * elapsedMs);
-    if (hasReachedEnd()) void this.#watchIndex(revision);
+    if (revision !== null && hasReachedEnd()) void this.#watchIndex(revision);
   }
 
   /**
@@ -105,10 +117,9 @@ export class ReadyIndex {
    * harmlessly.
    */
   insert(key: string, revision: number, entry: JobEntry): void {
-    const firstSeenMs = this.#scope.context.clock.monotonicMs();
     const lane = this.#lanes[PRIORITIES.indexOf(entry.priority ?? 'normal')] as Lane;
     lane.floorMs = Math.min(lane.floorMs, parseTimestamp(entry.sortKey));
-    if (!this.#candidates.has(key)) this.#candidates.set(key, { key, revision, entry, firstSeenMs });
+    if (!this.#candidates.has(key)) this.#candidates.set(key, this.#createCandidate(key, revision, entry));
   }
 
   /** Drops the candidates from the view. Call it after every attempt to claim them, successful or not. */
@@ -127,36 +138,63 @@ export class ReadyIndex {
     this.#nextFullReadMs = 0;
   }
 
-  async #read(limit: number, isFullRead: boolean): Promise<number> {
+  /** Resolves with the revision, or with null if reading on has found nothing, although skipped jobs may be waiting. */
+  async #read(limit: number, isFullRead: boolean): Promise<number | null> {
     const { context, signal } = this.#scope;
     const firstIncompleteLane = this.#lanes.findIndex(({ hasMore }) => hasMore);
-    const requests = this.#lanes.map(({ cursor, floorMs }, index) => ({
-      cursor,
-      limit: firstIncompleteLane >= 0 && index > firstIncompleteLane ? 1 : limit,
-      fromMs: isFullRead ? undefined : floorMs,
-    }));
+    const requests = this.#lanes.map(({ cursor, floorMs }, index) => {
+      const fromKey = !isFullRead && index === firstIncompleteLane ? this.#findResumeKey(index) : undefined;
+      const fromMs = fromKey === undefined ? floorMs : parseTimestamp(extractSortKey(fromKey));
+      return {
+        cursor,
+        limit: firstIncompleteLane >= 0 && index > firstIncompleteLane ? 1 : limit,
+        fromMs: isFullRead ? undefined : fromMs,
+        fromKey,
+      };
+    });
     const pages = await readPages(context, signal, requests);
     const previous = this.#candidates;
     this.#candidates = new Map();
     const nowMs = context.clock.wallMs();
     for (const [index, lane] of this.#lanes.entries()) {
       const { entries, more } = pages[index] as RangeResult;
+      const lastKey = entries.at(-1)?.key ?? '';
+      lane.furthestKey = more ? maxKey(lastKey, lane.furthestKey ?? '') : undefined;
+      for (const each of entries) this.#upsert(each, previous.get(each.key) ?? this.#oldestCandidates.get(each.key));
+      // A page that has skipped entries says nothing about the start of the lane, and must not uncover lower priorities.
+      if (requests[index]?.fromKey !== undefined) continue;
       const oldestEntryMs = entries[0] === undefined ? nowMs : parseTimestamp(extractSortKey(entries[0].key));
       lane.floorMs = Math.min(oldestEntryMs, nowMs - FLOOR_MARGIN_MS);
       lane.hasMore = more;
-      for (const storedEntry of entries) this.#upsert(storedEntry, previous.get(storedEntry.key));
     }
+    if (isFullRead) this.#oldestCandidates = new Map(this.#candidates);
     this.#pageExpiresMs = context.clock.monotonicMs() + PAGE_TTL_MS;
-    return pages[0]?.revision ?? 0;
+    const isExhausted = requests.some(({ fromKey }, index) => fromKey !== undefined && pages[index]?.count === 0);
+    return isExhausted ? null : (pages[0]?.revision ?? 0);
+  }
+
+  /** Returns the first key at which this worker's shard may have a job, or undefined to read from the lane's floor. */
+  #findResumeKey(laneIndex: number): string | undefined {
+    const { rank, workerCount } = this.#scope.registration;
+    let resumeKey = this.#lanes[laneIndex]?.furthestKey;
+    if (resumeKey === undefined || workerCount < MIN_WORKERS_TO_READ_ON) return undefined;
+    for (const { key, entry, shardHash } of this.#candidates.values()) {
+      const isOwn =
+        ownerRank(shardHash, workerCount) === rank && (entry.priority ?? 'normal') === PRIORITIES[laneIndex];
+      if (isOwn && key < resumeKey) resumeKey = key;
+    }
+    return resumeKey;
   }
 
   #upsert(storedEntry: Entry, previous?: Candidate): void {
     const { key, revision } = storedEntry;
-    if (previous?.revision === revision) this.#candidates.set(key, previous);
-    else {
-      const firstSeenMs = this.#scope.context.clock.monotonicMs();
-      this.#candidates.set(key, { key, revision, entry: parseEntry(storedEntry), firstSeenMs });
-    }
+    const isKnown = previous?.revision === revision;
+    this.#candidates.set(key, isKnown ? previous : this.#createCandidate(key, revision, parseEntry(storedEntry)));
+  }
+
+  #createCandidate(key: string, revision: number, entry: JobEntry): Candidate {
+    const firstSeenMs = this.#scope.context.clock.monotonicMs();
+    return { key, revision, entry, firstSeenMs, shardHash: hashSortKey(entry.sortKey) };
   }
 
   async #watchIndex(revision: number): Promise<void> {
@@ -190,4 +228,8 @@ export class ReadyIndex {
     // A late event must not remove an entry that `insert` has added in the meantime.
     else if ((this.#candidates.get(change.key)?.revision ?? 0) < change.revision) this.#candidates.delete(change.key);
   }
+}
+
+function maxKey(a: string, b: string): string {
+  return a > b ? a : b;
 }

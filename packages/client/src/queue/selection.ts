@@ -48,8 +48,8 @@ export function selectJobs(
   context: SelectionContext,
 ): Selection {
   const { rank, workerCount, hasLiveView, nowMs, claimLatencyMs } = context;
-  const rankDistance = ({ entry }: Candidate): number =>
-    (rank - ownerRank(entry.sortKey, workerCount) + workerCount) % workerCount;
+  const rankDistance = ({ shardHash }: Candidate): number =>
+    (rank - ownerRank(shardHash, workerCount) + workerCount) % workerCount;
   const msUntilClaimable = (candidate: Candidate): number => {
     const distance = rankDistance(candidate);
     if (distance === 0) return 0;
@@ -59,15 +59,20 @@ export function selectJobs(
     const staleViewDelayMs = STEAL_AFTER_MS + 2 * claimLatencyMs * distance;
     return candidate.firstSeenMs + (hasLiveView ? liveViewDelayMs : staleViewDelayMs) - nowMs;
   };
+  const byRankDistance = (a: Candidate, b: Candidate): number => rankDistance(a) - rankDistance(b);
   const jobsToClaim: Candidate[] = [];
   let retryInMs = Number.POSITIVE_INFINITY;
   for (const [index, lane] of lanes.entries()) {
     const otherShardJobs: Candidate[] = [];
+    // If every worker stole all overdue jobs, all claims but one would fail. So each steals at most its share.
+    const overdueJobs = lane.filter((candidate) => rankDistance(candidate) > 0 && msUntilClaimable(candidate) <= 0);
+    const share = Math.max(demand.freeSlots, Math.ceil(lane.length / workerCount));
+    const leftToOthers = new Set(overdueJobs.sort(byRankDistance).slice(share));
     for (const candidate of lane) {
       const waitMs = msUntilClaimable(candidate);
-      if (waitMs > 0) {
+      if (waitMs > 0 || leftToOthers.has(candidate)) {
         otherShardJobs.push(candidate);
-        retryInMs = Math.min(retryInMs, waitMs);
+        if (waitMs > 0) retryInMs = Math.min(retryInMs, waitMs);
         continue;
       }
       // A job that is suspected of crashing workers is never prefetched.
@@ -78,9 +83,8 @@ export function selectJobs(
     if (otherShardJobs.length === 0) continue;
     // A lower-priority job must not start while these jobs are waiting, so steal them instead.
     if (!hasLiveView || lanes.slice(index + 1).some((lowerLane) => lowerLane.length > 0)) {
-      const byDistance = otherShardJobs.sort((a, b) => rankDistance(a) - rankDistance(b));
-      const stolenJobs = byDistance.splice(0, Math.max(0, demand.freeSlots - jobsToClaim.length));
-      jobsToClaim.push(...stolenJobs);
+      const stolenCount = demand.freeSlots - jobsToClaim.length;
+      if (stolenCount > 0) jobsToClaim.push(...otherShardJobs.sort(byRankDistance).splice(0, stolenCount));
     }
     if (otherShardJobs.length > 0) break;
   }

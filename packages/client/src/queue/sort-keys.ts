@@ -70,15 +70,19 @@ export function parseDueMs(sortKey: string): number {
   return sortKey[TIME_DIGITS] === '_' ? parseTimestamp(sortKey) : 0;
 }
 
-/**
- * Jobs are sharded over the workers. Returns the rank (position in the registry) of the worker whose shard contains the
- * job. Fibonacci hashing spreads a producer's jobs evenly, even if its counter advances by more than one per job.
- */
-export function ownerRank(sortKey: string, workerCount: number): number {
+/** Fibonacci hashing spreads a producer's jobs evenly, even if its counter advances by more than one per job. */
+export function hashSortKey(sortKey: string): number {
   const processIdOffset = -PROCESS_DIGITS;
   const counter = Number.parseInt(sortKey.slice(processIdOffset - COUNTER_DIGITS, processIdOffset), 36);
-  const hash = Math.imul(counter + Number.parseInt(sortKey.slice(processIdOffset), 36), GOLDEN_RATIO_32) >>> 0;
-  return Math.floor((hash / 2 ** 32) * workerCount);
+  return (Math.imul(counter + Number.parseInt(sortKey.slice(processIdOffset), 36), GOLDEN_RATIO_32) >>> 0) / 2 ** 32;
+}
+
+/**
+ * Jobs are sharded over the workers. Returns the rank (position in the registry) of the worker whose shard contains the
+ * job with this `hashSortKey`.
+ */
+export function ownerRank(shardHash: number, workerCount: number): number {
+  return Math.floor(shardHash * workerCount);
 }
 
 /** Whether a rescheduled job is due at or before its old due time. */

@@ -14,7 +14,7 @@ import { prefixEnd } from '../keys.ts';
 import { type WorkerScope, watchPuts } from '../maintenance-task.ts';
 import type { Lanes } from '../quarantine.ts';
 import type { ReadyIndex } from '../ready-index.ts';
-import { extractSortKey, ownerRank, parseDueMs, parseTimestamp } from '../sort-keys.ts';
+import { extractSortKey, hashSortKey, ownerRank, parseDueMs, parseTimestamp } from '../sort-keys.ts';
 import { isUnchanged, MAX_BATCH_BYTES, packOperations, readAtomically, takeBatch, when } from '../transactions.ts';
 import { FirstLayout } from './first-layout.ts';
 import { type LegacyJob, parseLegacyJob } from './format.ts';
@@ -128,7 +128,7 @@ export class LegacyConverter {
       ...readyJobs.filter(({ priority }) => priority === NORMAL_PRIORITY).map(({ sortKey }) => parseTimestamp(sortKey)),
     );
     const shardOrder = ({ sortKey }: { readonly sortKey: string }): number =>
-      Number(ownerRank(sortKey, registration.workerCount) !== registration.rank);
+      Number(ownerRank(hashSortKey(sortKey), registration.workerCount) !== registration.rank);
     readyJobs.sort(
       (a, b) => a.priority - b.priority || shardOrder(a) - shardOrder(b) || (a.sortKey < b.sortKey ? -1 : 1),
     );

@@ -170,6 +170,9 @@ export function randomSettings(random: Random): Settings {
       attempts: 3,
       backlog: 25,
     };
+  // With this many workers and jobs, each worker reads on after its last page of the index.
+  if (workerCount >= 8 && settings.backlog > 0 && settings.rateLimit === undefined)
+    return { ...settings, backlog: 150 + 4 * settings.backlog, keyedShare: 0.2 };
   const profileRoll = random.between(1, 100);
   if (profileRoll <= 10) return withLongBacklog(random, settings);
   // Races need overlapping calls. These runs are short, to keep them cheap.
