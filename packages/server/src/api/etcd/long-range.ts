@@ -17,8 +17,11 @@ import {
   type HeaderFields,
 } from './response-bytes.ts';
 
-/** Maximum total bytes of encoded key-value pairs that this process buffers, across all clients. */
-const MAX_BUFFERED_BYTES = 64 * 1024 * 1024;
+/**
+ * Maximum total bytes of encoded key-value pairs that this process buffers, across all clients. It holds a million small
+ * keys. A container gets an eighth of its memory limit, if that is less.
+ */
+const MAX_BUFFERED_BYTES = Math.min(256 * 1024 * 1024, (process.constrainedMemory?.() || Infinity) / 8);
 /** gRPC has 32 bits for a message's length. */
 const MAX_LENGTH = 2 ** 32 - 1;
 
