@@ -59,6 +59,7 @@ test('CLI modules read text through text-file.ts instead of calling readFileSync
     'chaos/damage.ts',
     'chaos/member/unsynced-data.ts',
     'chaos/workload/workload-runner.ts',
+    'command-index.ts',
     'lab/page-server.ts',
     'lab/served-files.ts',
     'lock/guarded-process.ts',
