@@ -207,7 +207,7 @@ it.each([true, false])('a read returns ordinary objects that share no memory (lo
       },
       { local },
     );
-  for (const row of await read()) (row?.['bytes'] as Uint8Array).fill(0);
+  for (const row of await read()) (row?.['bytes'] as Uint8Array | undefined)?.fill(0);
   expect(await read()).toStrictEqual(Array(3).fill({ bytes: Uint8Array.of(1) }));
   for (const row of await read()) expect(Object.getPrototypeOf(row)).toBe(Object.prototype);
 });
