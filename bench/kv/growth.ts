@@ -24,8 +24,8 @@ const MIN_FREE_BYTES = 2e9;
 const DISK_AMPLIFICATION = 12;
 
 const AXES = [
-  { name: 'members', title: 'members', values: [1, 3, 5, 7] },
-  { name: 'valueBytes', title: 'bytes per value', values: [16, 256, 4_096, 16_384, 65_536] },
+  { name: 'members', title: 'members', values: [1, 5, 7] },
+  { name: 'valueBytes', title: 'bytes per value', values: [4_096, 16_384, 65_536] },
 ] as const;
 
 type Plan = typeof FULL_PLAN | typeof QUICK_PLAN;
@@ -75,14 +75,7 @@ export async function benchGrowth(
     progress(
       `${i + 1} of ${plannedPoints.length}, after ${(elapsedMs / 1_000).toFixed(0)} s: measuring puts, ${axis}: ${value}`,
     );
-    // The base configuration lies on every axis, and is measured only once.
-    const basePoint =
-      value === BASE_CONFIG[axis] ? points.find((point) => point.value === BASE_CONFIG[point.axis]) : undefined;
-    points.push({
-      ...(basePoint ?? (await measurePoint({ ...BASE_CONFIG, [axis]: value }, plan, elapsedMs))),
-      axis,
-      value,
-    });
+    points.push({ ...(await measurePoint({ ...BASE_CONFIG, [axis]: value }, plan, elapsedMs)), axis, value });
   }
   return { points };
 }
