@@ -17,7 +17,7 @@ const log = EventLog.from(events);
 
 function print(title: string, found: EventRanges) {
   console.log(title);
-  for (const id of found.events()) {
+  for (const id of found.inCausalOrder()) {
     const { process, text, data } = log.event(id);
     console.log(`  ${process}: ${text}`);
     if (data !== undefined) console.log(`    ${JSON.stringify(data)}`);

@@ -16,6 +16,11 @@ function allEventIds({ events }: RandomRun): EventId[] {
 
 function expectSet(run: RandomRun, ranges: EventRanges, expected: readonly EventId[]): void {
   expect(sortAscending(ranges.events())).toEqual(expected);
+  const ordered = ranges.inCausalOrder();
+  expect(sortAscending(ordered)).toEqual(expected);
+  expect(ordered.filter((event, index) => ordered.slice(index).some((later) => run.past[event]?.has(later)))).toEqual(
+    [],
+  );
   expect(ranges.count).toBe(expected.length);
   for (const event of allEventIds(run)) {
     const { process, sequence } = run.log.event(event);
