@@ -24,6 +24,14 @@ for (const level of levels) await writeAndRead('m1', level);
 console.log('in the majority');
 for (const level of levels) await writeAndRead('m5', level);
 
+console.log('version vectors');
+for (const name of cluster.names) {
+  const { vector } = await cluster.client(name).registers.status();
+  // A key is a member's number, followed by the id of its data directory.
+  const counts = Object.entries(vector).map(([key, count]) => `m${Number.parseInt(key, 10)}: ${count}`);
+  console.log(`  ${name} has { ${counts.join(', ')} }`);
+}
+
 console.log('healed');
 cluster.heal();
 for (const name of cluster.names) {

@@ -27,3 +27,14 @@ runAndWrite(`crash ${victim}`);
 simulation.restart(victim);
 const { entry } = simulation.get(victim, 'last event');
 console.log(`member ${victim} restarts, and reads "${entry?.text}"`);
+
+for (let round = 1; round <= 4; round++) {
+  simulation.heal();
+  const [some, others] = simulation.partitionRandomly();
+  const [crashed = 1] = round % 2 === 0 ? some : others;
+  simulation.crash(crashed);
+  simulation.run('5s');
+  const roles = simulation.status().map((status) => status?.role ?? 'down');
+  console.log(`round ${round}, ${some} | ${others}: ${roles.join(', ')}`);
+  simulation.restart(crashed);
+}
