@@ -3,10 +3,11 @@ import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-ho
 import { W3CTraceContextPropagator } from '@opentelemetry/core';
 import { InMemorySpanExporter, type ReadableSpan, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import { startMember } from '@polder/server';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { connect } from '../transport/grpc/connect.ts';
 
 afterEach(() => {
+  vi.unstubAllEnvs();
   trace.disable();
   contexts.disable();
   propagation.disable();
@@ -24,6 +25,8 @@ test('each RPC span is a child of the caller’s span and the parent of the memb
   await contexts.with(trace.setSpan(contexts.active(), callerSpan), async () => {
     await store.put('a', '1');
     await expect(store.get('a', { revision: 1_000 })).rejects.toMatchObject({ code: 'Reset' });
+    vi.stubEnv('OTEL_SEMCONV_STABILITY_OPT_IN', 'http, rpc/dup');
+    await store.delete('a');
   });
   callerSpan.end();
 
@@ -35,8 +38,11 @@ test('each RPC span is a child of the caller’s span and the parent of the memb
   expect(putSpan?.parentSpanContext?.spanId).toBe(callerSpan.spanContext().spanId);
   expect(findSpan('polder.propose')?.parentSpanContext?.spanId).toBe(putSpan?.spanContext().spanId);
   expect(putSpan?.spanContext().traceId).toBe(callerSpan.spanContext().traceId);
+  expect(findSpan('etcdserverpb.KV/DeleteRange')?.attributes['rpc.method']).toBe('etcdserverpb.KV/DeleteRange');
   const address = { 'server.address': '127.0.0.1', 'server.port': Number(new URL(member.clientUrl ?? '').port) };
   expect(putSpan?.attributes).toMatchObject({ ...address, 'rpc.grpc.status_code': 0 });
   expect(failedSpan?.attributes).toMatchObject({ ...address, 'rpc.grpc.status_code': 11 });
+  expect(putSpan?.attributes).toMatchObject({ 'rpc.system.name': 'grpc', 'rpc.response.status_code': 'OK' });
+  expect(failedSpan?.attributes).toMatchObject({ 'rpc.method': 'Range', 'rpc.response.status_code': 'OUT_OF_RANGE' });
   expect(failedSpan).toMatchObject({ status: { code: SpanStatusCode.ERROR }, attributes: { 'error.type': 'Reset' } });
 });

@@ -55,8 +55,26 @@ export interface CallTrace {
   onAttempt(member: { readonly host: string; readonly port: number } | undefined): void;
 }
 
-/** This attribute name comes from the same version of the semantic conventions as `rpc.system`. */
-const GRPC_STATUS_ATTRIBUTE = 'rpc.grpc.status_code';
+/** The names of gRPC's status codes, in their numeric order. */
+const STATUS_NAMES = (
+  'OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND ALREADY_EXISTS PERMISSION_DENIED RESOURCE_EXHAUSTED ' +
+  'FAILED_PRECONDITION ABORTED OUT_OF_RANGE UNIMPLEMENTED INTERNAL UNAVAILABLE DATA_LOSS UNAUTHENTICATED'
+).split(' ');
+
+/**
+ * Returns the attributes of the current RPC conventions, and those that they have deprecated. `rpc.method` is in both
+ * with different values, so it changes only if the program opts in, as the conventions prescribe.
+ */
+function describeCall(service: string, name: string): Readonly<Record<string, string>> {
+  const optIns = globalThis.process?.env['OTEL_SEMCONV_STABILITY_OPT_IN']?.split(',') ?? [];
+  const isOptedIn = optIns.some((each) => ['rpc', 'rpc/dup'].includes(each.trim()));
+  const method = isOptedIn ? `${service}/${name}` : name;
+  return { 'rpc.system.name': 'grpc', 'rpc.system': 'grpc', 'rpc.service': service, 'rpc.method': method };
+}
+
+function describeStatus(code: number): Readonly<Record<string, string | number>> {
+  return { 'rpc.response.status_code': STATUS_NAMES[code] ?? String(code), 'rpc.grpc.status_code': code };
+}
 
 /**
  * Runs a gRPC call, such as `/etcdserverpb.KV/Put`, in a client span. Without an SDK there is no span and no metadata.
@@ -72,7 +90,7 @@ async function runInSpan<T>(
   run: (trace: CallTrace) => Promise<T>,
 ): Promise<T> {
   const [, service = '', name = ''] = method.split('/');
-  const attributes = { 'rpc.system': 'grpc', 'rpc.service': service, 'rpc.method': name };
+  const attributes = describeCall(service, name);
   // By default, the active span becomes the parent.
   const span = provider
     .getTracer('@polder/client')
@@ -83,10 +101,10 @@ async function runInSpan<T>(
       onAttempt: (member) =>
         member && span.setAttributes({ 'server.address': member.host, 'server.port': member.port }),
     });
-    span.setAttribute(GRPC_STATUS_ATTRIBUTE, GrpcCode.ok);
+    span.setAttributes(describeStatus(GrpcCode.ok));
     return result;
   } catch (error) {
-    span.setAttribute(GRPC_STATUS_ATTRIBUTE, toStatusCode(error));
+    span.setAttributes(describeStatus(toStatusCode(error)));
     span.setAttribute('error.type', error instanceof ClientError ? error.code : 'Error');
     span.setStatus({ code: SPAN_STATUS_ERROR });
     throw error;

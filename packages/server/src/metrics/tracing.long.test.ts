@@ -1,7 +1,8 @@
-import { context as contexts, propagation, SpanStatusCode, trace } from '@opentelemetry/api';
+import { context as contexts, propagation, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api';
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
 import { W3CTraceContextPropagator } from '@opentelemetry/core';
 import { InMemorySpanExporter, type ReadableSpan, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
+import { connect } from '@polder/client';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import {
   type Cluster,
@@ -155,4 +156,24 @@ describe('without an SDK', () => {
     };
     expect(startProposalSpan(wallMs)).toBeNull();
   });
+});
+
+it('a request to the registers is a server span below its caller, over gRPC and over HTTP', async () => {
+  await using member = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] });
+  await using store = await connect([member.clientUrl ?? '']);
+  const exporter = registerSdk();
+  await store.registers.write('key', 'value', { level: 'causal' });
+  const response = await fetch(`${member.clientUrl}/polder/registers/read`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', traceparent: `00-${TRACE_ID}-${PARENT_SPAN_ID}-01` },
+    body: JSON.stringify({ key: 'key' }),
+  });
+  expect(await response.text()).toContain('value');
+  const findSpan = (name: string) => exporter.getFinishedSpans().find((span) => span.name.endsWith(name));
+  expect(findSpan('polder.registers.write')).toMatchObject({
+    kind: SpanKind.SERVER,
+    parentSpanContext: { spanId: findSpan('/Write')?.spanContext().spanId ?? 'no client span' },
+    attributes: { 'polder.member': 'a', 'polder.level': 'causal', 'polder.served_level': 'causal' },
+  });
+  expect(findSpan('polder.registers.read')?.parentSpanContext?.spanId).toBe(PARENT_SPAN_ID);
 });

@@ -7,6 +7,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import type {
   ContextManager,
   Span,
+  SpanKind,
   SpanStatusCode,
   TextMapPropagator,
   Tracer,
@@ -16,6 +17,7 @@ import type { PhaseTime } from './phases.ts';
 
 const SCOPE = '@polder/server';
 const OTEL_API_KEY = Symbol.for('opentelemetry.js.api.1');
+const SPAN_KIND_SERVER: SpanKind.SERVER = 1;
 const SPAN_STATUS_ERROR: SpanStatusCode.ERROR = 2;
 
 interface GlobalApi {
@@ -92,9 +94,19 @@ export function endProposalSpan({ span, startMs }: ProposalSpan, summary: Propos
   span.setAttributes({ 'polder.member': member, 'polder.leads': isLeader, 'polder.term': term });
   if (index > 0) span.setAttribute('polder.index', index);
   for (const { phase, timeUs } of phaseTimes) span.addEvent(phase, undefined, toWallMs(timeUs));
-  if (failureReason !== null) {
-    span.setAttribute('error.type', failureReason);
-    span.setStatus({ code: SPAN_STATUS_ERROR });
-  }
+  if (failureReason !== null) recordSpanError(span, failureReason);
   span.end(toWallMs(phaseTimes.at(-1)?.timeUs ?? receivedUs));
+}
+
+/** Starts the span of a request to the registers. Returns null without an SDK. Keys stay out, because they may be secret. */
+export function startRegisterSpan(member: string, operation: string, level: string): Span | null {
+  const tracer = activeTracer();
+  if (tracer === null) return null;
+  const attributes = { 'polder.member': member, 'polder.level': level };
+  return tracer.startSpan(`polder.registers.${operation}`, { kind: SPAN_KIND_SERVER, attributes });
+}
+
+export function recordSpanError(span: Span, type: string): void {
+  span.setAttribute('error.type', type);
+  span.setStatus({ code: SPAN_STATUS_ERROR });
 }

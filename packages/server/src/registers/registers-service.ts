@@ -16,6 +16,7 @@ import { CHANNELS } from '../base/channels.ts';
 import { asError } from '../base/errors.ts';
 import type { Host } from '../host/host.ts';
 import type { Exposition } from '../metrics/exposition.ts';
+import { recordSpanError, startRegisterSpan } from '../metrics/tracing.ts';
 import type { SectionSource } from '../storage/backup/backup.ts';
 import { openRegistersSection } from './backup.ts';
 import { Capacity, type MemberSpace } from './capacity.ts';
@@ -158,13 +159,18 @@ export class RegistersService {
    */
   async execute(request: RegisterRequest, signal: AbortSignal | undefined): Promise<SuccessOutcome> {
     const meter = this.metrics.begin(request);
+    const span = startRegisterSpan(this.#memberHost.options.self.name, request.type, request.level);
     try {
       const result = await this.#submit(this.#mustHold(request) ? await this.#hold(request, signal) : request, signal);
       meter.recordSuccess(result.level);
+      span?.setAttribute('polder.served_level', result.level);
       return result;
     } catch (error) {
       if (error instanceof RegisterError) meter.recordFailure(error.outcome);
+      if (span !== null) recordSpanError(span, error instanceof RegisterError ? error.code : 'Error');
       throw error;
+    } finally {
+      span?.end();
     }
   }
 

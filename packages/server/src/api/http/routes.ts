@@ -3,6 +3,7 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { PolderError } from '@polder/core';
 import { MEMBERSHIP_PATH, parseMembershipCall } from '../../host/membership/request.ts';
 import { formatMetrics, type MetricSource } from '../../metrics/exposition.ts';
+import { withCallerContext } from '../../metrics/tracing.ts';
 import { Backup } from '../../storage/backup/backup.ts';
 import { KvError } from '../../store/kv-errors.ts';
 import type { MembershipOperations } from '../../store/store.ts';
@@ -110,7 +111,8 @@ async function route(request: HttpRequest, response: HttpResponse, context: Rout
     throw context.rejection;
   }
   if (PROBE_PATHS.includes(path)) return serveProbe(path, request, response, context);
-  if (REGISTERS_PATHS.has(path)) return serveRegisters(path, request, response, context);
+  if (REGISTERS_PATHS.has(path))
+    return withCallerContext(request.headers, () => serveRegisters(path, request, response, context));
   switch (path) {
     case '/health':
       return serveHealth(request, response, context);
