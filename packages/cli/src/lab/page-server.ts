@@ -148,7 +148,7 @@ export async function listen(server: Server, port: number): Promise<void> {
   try {
     await once(server.listen(port, '127.0.0.1'), 'listening');
   } catch (cause) {
-    const advice = 'Choose another one with --port, or leave the flag out.';
+    const advice = 'Choose another one, or leave the flag out.';
     throw new CommandError(ExitCode.failure, `Port ${port} cannot be used (${messageOf(cause)}). ${advice}`, { cause });
   }
 }

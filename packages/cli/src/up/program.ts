@@ -11,7 +11,7 @@ import { type UpFlags, up } from './up.ts';
 export function addUpCommand(program: Command, terminal: Terminal, setExitCode: (code: ExitCode) => void): void {
   const command = program
     .command('up')
-    .description('start a cluster on this machine; Ctrl-C stops it')
+    .description('start a cluster on this machine, and a web page that shows it; Ctrl-C stops both')
     .option(
       '--members <n>',
       `size of a new cluster, from 1 to ${MAX_MEMBERS} (default: 5)`,
@@ -32,6 +32,15 @@ export function addUpCommand(program: Command, terminal: Terminal, setExitCode: 
       '--auto-replace',
       'let members with a damaged log or a lost directory replace themselves; persists across restarts',
     )
+    .addOption(
+      new Option(
+        '--lab-port <port>',
+        'port of the web page on 127.0.0.1; 0 picks a free one (default: 7653, or the next free one)',
+      )
+        .argParser(integerParser(0, 65_535))
+        .conflicts('lab'),
+    )
+    .option('--no-lab', 'serve no web page')
     .option('--breakable', 'allow fault-injection commands, such as fail and partition', false)
     .option('--tls', 'use TLS between members and with clients; creates certificates in the data directory', false)
     .option('--event-log <dir>', 'write an event log for each member, for "polder trace summary <dir>"')

@@ -1,8 +1,9 @@
 /** Tests `polder up` with real processes. */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { readFile, rename, rm } from 'node:fs/promises';
+import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
@@ -146,4 +147,19 @@ describe('restarting a cluster', () => {
     await up('--strong-prefix=locks/').waitForOutput('m1');
     expect(await polder('read', 'carts/a', '--siblings', ...dataFlags)).toContain('milk');
   });
+});
+
+test('polder up serves its web page where --lab-port says, fails if that port is taken, and omits it with --no-lab', async () => {
+  const up = (...flags: string[]) =>
+    spawnSync(process.execPath, [COMMAND, 'up', '--members=1', '--base-port=0', '--exit', ...flags], {
+      env: { ...process.env, XDG_STATE_HOME: temporaryDirectory() },
+      encoding: 'utf8',
+    });
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  expect(up(`--lab-port=${port}`)).toMatchObject({ status: 1, stderr: expect.stringContaining(`${port}`) });
+  await once(server.close(), 'close');
+  expect(up(`--lab-port=${port}`)).toMatchObject({ status: 0, stderr: expect.stringContaining(`:${port}/?secret`) });
+  expect(up('--no-lab')).toMatchObject({ status: 0, stderr: expect.not.stringContaining('browser') });
 });

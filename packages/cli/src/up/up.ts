@@ -21,6 +21,9 @@ export interface UpFlags extends UpOptions {
   readonly tour: boolean;
   /** Whether to stop the cluster after the tour. */
   readonly exit: boolean;
+  /** Whether to serve the lab, the web page that shows the cluster. */
+  readonly lab: boolean;
+  readonly labPort?: number;
 }
 
 /** Starts the cluster, runs the tour if requested, waits for a signal, and stops every member. */
@@ -34,7 +37,7 @@ export async function up(options: UpFlags, terminal: Terminal): Promise<ExitCode
   const finishStartup = async (): Promise<ExitCode | 'stay'> => {
     await supervisor.waitUntilReady();
     const readyMs = performance.now() - startedMs;
-    pageServer = await startPageServer(supervisor.directory);
+    if (options.lab) pageServer = await startPageServer(supervisor.directory, options.labPort);
     return announceAndRunTour(supervisor, options, terminal, { readyMs, previousCluster, pageServer });
   };
   try {
@@ -56,14 +59,15 @@ export async function up(options: UpFlags, terminal: Terminal): Promise<ExitCode
  * Serves the lab, the web page that shows the cluster. The imports are deferred until the members are ready, so that
  * loading the modules does not slow down the members' startup.
  */
-async function startPageServer(directory: string): Promise<PageServer | null> {
+async function startPageServer(directory: string, port: number | undefined): Promise<PageServer | null> {
   const [{ LiveView }, { servePage }, { locateCluster }] = await Promise.all([
     import('../lab/live/live-view.ts'),
     import('../lab/page-server.ts'),
     import('../cluster/locate.ts'),
   ]);
-  // Ignore failures: the page may not have been built, and the cluster works without it.
-  return servePage(undefined, { live: new LiveView(() => locateCluster({ data: directory })) }).catch(() => null);
+  const server = servePage(port, { live: new LiveView(() => locateCluster({ data: directory })) });
+  // Unless the user has asked for a port, ignore failures: the page may not have been built, and the cluster works without it.
+  return port === undefined ? server.catch(() => null) : server;
 }
 
 interface DefaultCluster {
