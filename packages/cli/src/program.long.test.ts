@@ -75,6 +75,13 @@ test('wrong usage exits with 2, explains the problem on stderr and prints no dat
     [['serve', '--name', 'm9', '--data', 'x', '--members', 'm1=1@h:1/h:2'], '"m9" is not in the list of members: m1'],
     [['serve', '--name', 'm1', '--data', 'x', '--members', 'm1'], 'Invalid member "m1"'],
     [['serve', '--config', '/nowhere/polder.json'], 'Cannot read the configuration'],
+    [['set', 'a', 'b'], 'polder put KEY VALUE'],
+    [['stop'], 'press Ctrl-C'],
+    [['down'], 'press Ctrl-C'],
+    [['ls'], 'polder member list'],
+    [['list'], 'polder get --prefix ""'],
+    [['version'], 'polder --version'],
+    [['up', '--no-lab', '--lab-port', '80'], 'cannot be used with'],
     [['check', '/nowhere/history.jsonl'], 'Cannot check /nowhere/history.jsonl: no such file or directory\n'],
     [['fail', 'm1', '--endpoints', '127.0.0.1:1'], 'Run it on the machine where'],
   ] as const) {
@@ -83,6 +90,16 @@ test('wrong usage exits with 2, explains the problem on stderr and prints no dat
     expect(code, args.join(' ')).toBe(2);
     expect(out, args.join(' ')).toBe('');
   }
+});
+
+test('help shows the help of a nested command', async () => {
+  expect(await run('help', 'member', 'add')).toEqual(await run('member', 'add', '--help'));
+});
+
+test('names the line of a trailing comma in a member’s configuration', async () => {
+  const path = join(directory, 'comma.json');
+  writeFileSync(path, '{\n  "name": "m1",\n}');
+  expect((await run('serve', '--config', path)).progress).toContain('line 2 has a comma before a closing bracket');
 });
 
 test('rejects unknown fields in a member’s configuration, because they may be typos', async () => {

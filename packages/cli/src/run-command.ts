@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Command, CommanderError } from 'commander';
 import type { CommandGroup } from './cluster-groups.ts';
 import { EXAMPLES_HELP, HELP_LAYOUT } from './command-help.ts';
+import { rejectForeignCommand } from './command-hints.ts';
 import { CommandError, EXIT_CODE_HELP, ExitCode, messageOf } from './exit-code.ts';
 import type { Terminal } from './terminal.ts';
 import { withEscaping } from './visible-text.ts';
@@ -9,16 +10,18 @@ import { withEscaping } from './visible-text.ts';
 /** Runs the command specified by `args`, and returns its exit code. Prints errors instead of throwing them. */
 export async function runCommand(
   groups: readonly CommandGroup[],
-  args: readonly string[],
+  givenArgs: readonly string[],
   output: Terminal,
 ): Promise<number> {
   const terminal = withEscaping(output);
+  const args = expandHelpCommand(givenArgs);
   let exitCode: number = ExitCode.ok;
   try {
     // Node replaces invalid UTF-8 with U+FFFD, which would make different keys look the same.
     if (args.some((arg) => arg.includes('\uFFFD'))) {
       throw new CommandError(ExitCode.usage, 'An argument is not valid UTF-8. Set your terminal or script to UTF-8.');
     }
+    rejectForeignCommand(args[0]);
     const program = await createProgram(groups, args[0], terminal, (code) => {
       exitCode = code;
     });
@@ -34,6 +37,13 @@ export async function runCommand(
     terminal.progress(`${terminal.style('red', 'error:')} ${messageOf(error)}`);
     return error instanceof CommandError ? error.exitCode : ExitCode.failure;
   }
+}
+
+/** Turns `help member add` into `member add --help`, because Commander's help command reads only one word. */
+function expandHelpCommand(args: readonly string[]): readonly string[] {
+  const [first, ...path] = args;
+  const isNested = first === 'help' && path.length > 1 && !path.some((word) => word.startsWith('-'));
+  return isNested ? [...path, '--help'] : args;
 }
 
 /** After these errors a usage line is printed, because Commander's message does not list the expected arguments. */
@@ -81,6 +91,6 @@ export async function createProgram(
     program.commandsGroup(heading);
     (await load())(program, terminal, setExitCode);
   }
-  program.commandsGroup('Commands for help:').helpCommand('help [command]', 'show the help of a command');
+  program.commandsGroup('Commands for help:').helpCommand('help [command...]', 'show the help of a command');
   return program;
 }

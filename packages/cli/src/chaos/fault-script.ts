@@ -2,6 +2,7 @@
  * Reads a fault schedule: a trace saved by `polder hunt`, or a hand-written script. Both list their steps in the same
  * form. A hand-written script needs only that list, and `readScript` fills in the defaults of each fault.
  */
+
 import {
   describeFault,
   FAULTS,
@@ -13,6 +14,7 @@ import {
   type ScriptStep,
 } from '@polder/core/simulation';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
+import { explainJsonError } from '../files/json-syntax.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { getFaultDefinition, PROCESS_FAULTS, type ProcessFault } from './workload/process-faults.ts';
 
@@ -111,7 +113,7 @@ function parseJsonObject(text: string): Fields {
   try {
     file = JSON.parse(text);
   } catch (cause) {
-    throw scriptError(`it is not JSON (${messageOf(cause).replace(/\s+/g, ' ')})`);
+    throw scriptError(`it is not JSON (${explainJsonError(text, cause)})`);
   }
   if (typeof file === 'object' && file !== null && !Array.isArray(file)) return file as Fields;
   throw scriptError('it is not a JSON object. Write a file such as {"members": 3, "script": [...]}');

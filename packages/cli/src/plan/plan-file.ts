@@ -1,4 +1,5 @@
 /** Reads a plan file, validates it, and adds defaults. README.md in this directory explains the fields. */
+
 import { LEVELS, type Level, REGISTER_TIMING } from '@polder/core/registers';
 import {
   knownRoundTripMs,
@@ -11,6 +12,7 @@ import {
   type Region,
 } from '@polder/core/simulation';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
+import { explainJsonError } from '../files/json-syntax.ts';
 import { FieldReader, parseList, parseNumber, planError } from './field-reader.ts';
 import { oneWayLatency, parseLatency, toUs } from './plan-latency.ts';
 
@@ -46,10 +48,7 @@ export function parsePlanText(text: string, path: string): PlanSpec {
   try {
     parsed = JSON.parse(text);
   } catch (cause) {
-    throw planError(
-      path,
-      `is not JSON: ${cause instanceof Error ? cause.message : cause}; for an example, run: polder plan --example`,
-    );
+    throw planError(path, `is not JSON: ${explainJsonError(text, cause)}; for an example, run: polder plan --example`);
   }
   return parsePlan(parsed);
 }

@@ -1,7 +1,8 @@
 /** Resolves a member's configuration: flags override the environment, which overrides the file. */
 import type { MemberConfig } from '@polder/server';
 import { Option } from 'commander';
-import { messageOf, usageError } from '../exit-code.ts';
+import { usageError } from '../exit-code.ts';
+import { explainJsonError } from '../files/json-syntax.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { checkMembers } from './member-list.ts';
 import { CONFIG_FIELDS, readSetting, SETTINGS, TLS_SETTINGS, variableOf } from './settings.ts';
@@ -92,10 +93,12 @@ function buildEventLogConfig(file: unknown, maxBytes: unknown): object | undefin
 
 function readConfigFile(path: string): Record<string, unknown> {
   let parsed: unknown;
+  let text = '';
   try {
-    parsed = JSON.parse(readTextFile(path));
+    text = readTextFile(path);
+    parsed = JSON.parse(text);
   } catch (cause) {
-    throw usageError(`Cannot read the configuration ${path}: ${messageOf(cause)}`);
+    throw usageError(`Cannot read the configuration ${path}: ${explainJsonError(text, cause)}`);
   }
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed))
     throw usageError(`${path} must contain a JSON object.`);
