@@ -135,12 +135,18 @@ test('a job that completes while a rescue is in flight is not requeued', async (
 
 test('a process that is no longer the schedule’s leader cannot record a run', async () => {
   let runs = 0;
-  const options = { every: '1h', signal: stopController.signal } as const;
+  const errors: unknown[] = [];
+  const options = {
+    every: '1h',
+    signal: stopController.signal,
+    onError: (error: unknown) => errors.push(error),
+  } as const;
   backgroundTasks.push(staleStore.schedule('report', delayNextWrite, options));
   await waitUntil(() => delayedRequests.length > 0);
   backgroundTasks.push(healthyStore.schedule('report', () => void runs++, options));
   await waitUntil(() => runs > 0);
   expect(await deliverDelayedWrite()).toBe(false);
+  expect(errors).toMatchObject([{ code: 'LeaseLost' }]);
 });
 
 test('exactly one of two concurrent cancellations of a waiting job succeeds', async () => {

@@ -1,7 +1,7 @@
 /** Runs before each test file. */
 import modules from 'node:module';
 import fc from 'fast-check';
-import { afterAll, TestRunner } from 'vitest';
+import { afterAll, afterEach, expect, TestRunner } from 'vitest';
 import { removeTemporaryDirectories } from '../directories.ts';
 import { getAndResetRealTimeFlag } from './real-time.ts';
 
@@ -21,3 +21,13 @@ afterAll(() => {
   // Node would write the cache at a normal exit, but Vitest kills its workers. Bun and Deno have no such cache.
   modules.flushCompileCache?.();
 });
+
+// A quick test must assert the warnings that it provokes, by spying on `process.emitWarning`. In long tests, warnings
+// depend on the machine's load. Those about experimental features depend on the version of Node.
+if (!file.filepath.endsWith('.long.test.ts')) {
+  const warnings: Error[] = [];
+  const collect = (warning: Error): void => void (warning.name === 'ExperimentalWarning' || warnings.push(warning));
+  process.on('warning', collect);
+  afterAll(() => void process.off('warning', collect));
+  afterEach(() => expect(warnings.splice(0), 'warnings that the test has not asserted').toEqual([]));
+}

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { encodeEnvelope } from '../sessions/envelope.ts';
 import { jsonCodec, stateCodec } from './codec/codec.ts';
 import { startReplicated } from './replicated.ts';
@@ -80,6 +80,7 @@ describe('the snapshot of a state machine', () => {
   });
 
   it('is copied over several event-loop ticks, with no command executed in between', async () => {
+    using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
     let [tick, applied, isFinished] = [0, 0, false];
     const countTicks = (): void => {
       tick++;
@@ -109,6 +110,7 @@ describe('the snapshot of a state machine', () => {
     await Promise.all(Array.from({ length: 8 }, keepProposing));
     isFinished = true;
     await member.close();
+    expect(JSON.stringify(warn.mock.calls)).toContain('StateTypeChanged');
     const firstSnapshotSamples = copySamples.slice(0, 800);
     expect(new Set(firstSnapshotSamples.map((each) => each.tick)).size).toBeGreaterThan(4);
     expect(new Set(firstSnapshotSamples.map((each) => each.applied)).size).toBe(1);
