@@ -1,4 +1,4 @@
-/** The order, reply and handler types shared by the shop's services. */
+/** The types that the shop's services share. */
 export interface Order {
   readonly id: string;
   readonly item: string;
@@ -9,4 +9,7 @@ export interface Reply {
   readonly text: string;
 }
 
-export type Handler = (order: Order) => Promise<Reply>;
+export interface Handlers {
+  readonly browse?: (item: string) => Promise<Reply>;
+  readonly order?: (order: Order) => Promise<Reply>;
+}

@@ -1,11 +1,47 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { expect, it } from 'vitest';
+import { readRepoFile } from '@polder/test-support/tree';
+import { beforeAll, expect, it } from 'vitest';
 
-it('ships every accepted order once, even when services and the cluster’s leader die', async () => {
-  const { stdout } = await promisify(execFile)(process.execPath, [fileURLToPath(new URL('run.ts', import.meta.url))]);
-  const [, accepted = 0, missing, duplicates] = /(\d+) orders were accepted. (\d+) .*, (\d+) were/.exec(stdout) ?? [];
-  expect(Number(accepted), stdout).toBeGreaterThan(0);
-  expect([missing, duplicates], stdout).toEqual(['0', '0']);
+let output = '';
+
+beforeAll(async () => {
+  ({ stdout: output } = await promisify(execFile)(process.execPath, [
+    fileURLToPath(new URL('run.ts', import.meta.url)),
+  ]));
+});
+
+/** Returns the counts that the shop has printed for one subject of one phase. */
+function readCounts(phase: string, subject: string): Record<string, number> {
+  const [, counts = ''] = new RegExp(`^${phase}[^]*?^  ${subject}: (.*)`, 'm').exec(output) ?? [];
+  return Object.fromEntries(counts.split(', ').map((each) => [each.split(' ')[0], Number(each.split(' ')[1])]));
+}
+
+it('ships every accepted order once, although the cluster grows and processes die', () => {
+  expect(output).toMatch(/^[1-9]\d* orders were accepted: 0 never shipped, 0 shipped twice/m);
+  expect(readCounts('One member becomes three', 'orders'), output).toHaveProperty('accepted');
+});
+
+it('shows reduced pages while the stock services are down', () => {
+  expect(readCounts('Both stock services', 'pages'), output).toEqual({ reduced: expect.any(Number) });
+});
+
+it('shows pages on the smaller side of a partition, and refuses orders there', () => {
+  expect(readCounts('On the smaller side', 'pages'), output).toEqual({ reduced: expect.any(Number) });
+  expect(readCounts('On the smaller side', 'orders'), output).toEqual({ refused: expect.any(Number) });
+});
+
+it('traces an order from the front end through the queue to the worker and a member', () => {
+  expect(output).toMatch(
+    / front-\d: POST[^]* stock-\d: send shipping[^]* shipping-\d: process shipping[^]* m\d: polder.propose/,
+  );
+});
+
+it('prints the headings that the page on design principles quotes', () => {
+  const quotes = [...readRepoFile('docs/concepts/principles.md').matchAll(/^```text\n([^]*?)^```/gm)];
+  const headings = quotes.flatMap(([, quote = '']) => quote.match(/^\S.*/gm) ?? []);
+  const withoutNumbers = (text: string): string => text.replace(/\d+/g, 'N');
+  expect(headings.length).toBeGreaterThan(5);
+  for (const heading of headings) expect(withoutNumbers(output)).toContain(withoutNumbers(heading));
 });
