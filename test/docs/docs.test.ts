@@ -91,3 +91,20 @@ test('docs/reference/benchmarks.md lists the benchmarks in bench/run.ts', () => 
   const listed = rows.flatMap((cell) => [...cell.matchAll(/`([\w-]+)`/g)].map(([, name = '']) => name));
   expect(listed.toSorted()).toEqual(benchmarkNames.toSorted());
 });
+
+test('each function or method that docs/internals/architecture.md names is defined in the file beside it', () => {
+  const steps = [
+    ...readRepoFile('docs/internals/architecture.md').matchAll(/`([\w.]+)`\s+\((\w+) `([\w/.-]+\.ts)`\)/g),
+  ];
+  const missing = steps.filter(([, path = '', folder, file]) => {
+    const source = readRepoFile(`packages/${folder}/src/${file}`);
+    const [name, method] = path.split('.');
+    const definitions = [
+      `(class|function) ${name}\\b`,
+      ...(method === undefined ? [] : [`^ {2}(async )?${method}[(<]`]),
+    ];
+    return !definitions.every((definition) => new RegExp(definition, 'm').test(source));
+  });
+  expect(steps.length).toBeGreaterThan(30);
+  expect(missing.map(([step]) => step)).toEqual([]);
+});
