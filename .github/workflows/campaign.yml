@@ -1,6 +1,7 @@
-# A campaign of the simulator on 16 machines. It runs only when somebody starts it (Actions, Campaign, Run workflow).
+# A campaign of the simulator on 16 machines. It runs weekly, and when somebody starts it (Actions, Campaign, Run workflow).
 name: Campaign
 on:
+  schedule: [{ cron: "17 2 * * 0" }]
   workflow_dispatch:
     inputs:
       protocol:
@@ -11,6 +12,11 @@ on:
       seeds: { description: Number of seeds of all machines together, default: "160000" }
       from: { description: First seed, default: "1" }
 permissions: { contents: read }
+# A scheduled run has no inputs. Its number makes it search new seeds each week.
+env:
+  PROTOCOL: ${{ inputs.protocol || 'raft' }}
+  FROM: ${{ inputs.from || format('{0}000000', github.run_number) }}
+  SEEDS: ${{ inputs.seeds || '160000' }}
 
 jobs:
   part:
@@ -26,9 +32,6 @@ jobs:
       - run: npm ci
       - run: npx polder hunt --protocol "$PROTOCOL" --from "$FROM" --seeds "$SEEDS" --part "$PART" --keep-going
         env:
-          PROTOCOL: ${{ inputs.protocol }}
-          FROM: ${{ inputs.from }}
-          SEEDS: ${{ inputs.seeds }}
           PART: ${{ matrix.part }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@v4
         if: ${{ !cancelled() }}
@@ -50,7 +53,6 @@ jobs:
       - run: npm run hunt:server -- --export "$SCENARIO" --from "$FROM" --seeds 400 --keep-going
         env:
           SCENARIO: ${{ matrix.scenario }}
-          FROM: ${{ inputs.from }}
       - uses: actions/upload-artifact@v4
         if: ${{ failure() }}
         with: { name: "server-${{ matrix.scenario }}", path: polder-traces }
