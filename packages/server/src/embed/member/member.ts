@@ -72,8 +72,8 @@ export type MemberOptions = EmbeddedOptions &
      */
     readonly storage?: 'lmdb' | 'memory';
     /**
-     * The storage quota. It covers keys, values, their history and the registers' log. Once it is reached, writes fail
-     * with `NoSpace`. Default: 2 GiB.
+     * The storage quota. It covers keys, values and their history, and the registers' keys, values and tombstones. Once
+     * it is reached, writes fail with `NoSpace`; writes of registers fail at 90 %. Default: 2 GiB.
      */
     readonly quotaBytes?: number;
     /**
