@@ -230,17 +230,5 @@ export function bytes(value: Bytes): Uint8Array {
     throw argumentTypeError('A key or value', value, 'a string or a Uint8Array', "put('key', JSON.stringify(value))");
   if (!value.isWellFormed())
     throw misuseError('A string has a lone surrogate, which UTF-8 cannot store. Pass bytes instead.');
-  return encodeShortAscii(value) ?? new TextEncoder().encode(value);
-}
-
-/** For a typical key this is three times as fast as `TextEncoder`, because V8 keeps up to 64 bytes on its own heap. */
-function encodeShortAscii(text: string): Uint8Array | null {
-  if (text.length > 64) return null;
-  const encoded = new Uint8Array(text.length);
-  for (let index = 0; index < text.length; index++) {
-    const code = text.charCodeAt(index);
-    if (code > 0x7f) return null;
-    encoded[index] = code;
-  }
-  return encoded;
+  return new TextEncoder().encode(value);
 }
