@@ -14,6 +14,8 @@ import { extractSortKey, hashSortKey, ownerRank, parseTimestamp } from './sort-k
 
 const MIN_PAGE_SIZE = 16;
 const MAX_PAGE_SIZE = 1_024;
+/** A view becomes live at the first of these sizes, and stays live up to the second. */
+const MAX_ENTRIES_TO_WATCH = 512;
 const MAX_LIVE_ENTRIES = 600;
 /** How long a page stays cached if this worker claims nothing from it. */
 const PAGE_TTL_MS = 50;
@@ -100,16 +102,17 @@ export class ReadyIndex {
     // Enlarge the page, so that such jobs do not hide the jobs behind them.
     const quarantinedCount = [...this.#candidates.values()].filter(({ entry }) => entry.crashes !== undefined).length;
     const limit = Math.min(MAX_PAGE_SIZE, Math.max(MIN_PAGE_SIZE, Math.ceil(size))) + quarantinedCount;
-    const hasReachedEnd = (): boolean => !this.#lanes.some(({ hasMore }) => hasMore);
+    const isIndexSmall = (): boolean =>
+      this.#candidates.size <= MAX_ENTRIES_TO_WATCH && !this.#lanes.some(({ hasMore }) => hasMore);
     if (clock.monotonicMs() < this.#nextFullReadMs) {
       const revision = await this.#read(limit, false);
-      if (revision !== null && !hasReachedEnd()) return;
+      if (revision !== null && !isIndexSmall()) return;
     }
     const startedMs = clock.monotonicMs();
     const revision = await this.#read(limit, true);
     const elapsedMs = clock.monotonicMs() - startedMs;
     this.#nextFullReadMs = startedMs + Math.max(MIN_FULL_READ_INTERVAL_MS, FULL_READ_INTERVAL_FACTOR * elapsedMs);
-    if (revision !== null && hasReachedEnd()) void this.#watchIndex(revision);
+    if (revision !== null && isIndexSmall()) void this.#watchIndex(revision);
   }
 
   /**
