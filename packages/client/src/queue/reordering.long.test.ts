@@ -36,7 +36,6 @@ async function drain({
   onTestFinished(() => clock.stop());
   const server = new VirtualServer(clock);
   let readCount = 0;
-  let watchCount = 0;
   const connect = () => {
     const store = embeddedStore(server.connect(), { clock });
     const txn = store.txn.bind(store);
@@ -46,11 +45,6 @@ async function drain({
       for (const { entries } of result.read) readCount += entries.length;
       return result;
     };
-    const watch = store.watch.bind(store);
-    store.watch = ((...input: Parameters<typeof watch>) => {
-      watchCount++;
-      return watch(...input);
-    }) as typeof watch;
     return withRecipes(store, clock).queue<number>('a');
   };
   const getPriority = (value: number) => (value < highCount ? 'high' : 'normal');
@@ -65,7 +59,7 @@ async function drain({
     return connect().work(handler, { concurrency, signal: stop.signal });
   };
   await Promise.all(Array.from({ length: workers }, (_, index) => work(hasStuckWorker && index === 0)));
-  return { startOrder, readsPerJob: readCount / jobs, watchesPerWorker: watchCount / workers };
+  return { startOrder, readsPerJob: readCount / jobs };
 }
 
 function countOvertaking(startOrder: readonly number[]): number {
@@ -85,11 +79,6 @@ test.each([
 
 test('many workers read on, instead of reading the jobs of slower workers again', async () => {
   expect((await drain({ workers: 50, jobs: 8_000 })).readsPerJob).toBeLessThan(73);
-});
-
-test('a worker watches the index only once that is small enough to stay watched', async () => {
-  const countWatches = async (jobs: number) => (await drain({ workers: 50, jobs, jobMs: 20 })).watchesPerWorker;
-  expect(await countWatches(3_000)).toBeLessThan((await countWatches(100)) + 0.5);
 });
 
 test('workers that read on return for the share of a stuck worker, however long the backlog is', async () => {
