@@ -47,7 +47,7 @@ describe.skipIf(chromium === null)('the website', () => {
 
   test('draws a diagram on each concept page', () => {
     const pages = globSync('concepts/*.html', { cwd: folder });
-    expect(pages).toHaveLength(5);
+    expect(pages).toHaveLength(6);
     for (const page of pages) expect(read(page), page).toMatch(/<img src="[^"]*svg[^"]*" alt="\w/);
   });
 
