@@ -24,6 +24,7 @@ const EXPECTED: [command: RegExp, expected: { prints?: RegExp; exitCode?: number
   [/^npm start$/, { prints: /elect a leader[^]*kill -9[^]*cut off[^]*tour PASSED/, readyOutput: /stays up/ }],
   [/^npm run fundamentals/, { prints: /leader/ }],
   [/^npm run example:partition$/, { prints: /strong: NoMajority\neventual: two\n/ }],
+  [/^npm run example:shop$/, { prints: /^[1-9]\d* orders were accepted: 0 never shipped, 0 shipped twice/m }],
   [/^npx polder lab$/, { readyOutput: /http:\/\/127\.0\.0\.1:\d+/ }],
   [/^npx polder up /, { prints: /m1 +http:\/\/127\.0\.0\.1:2379/, readyOutput: /stays up/ }],
   [/^npx polder (put|fail|recover) /, {}],
