@@ -20,9 +20,9 @@ export function listRepositoryPaths(folder: string = root): string[] {
   return paths;
 }
 
-/** The Markdown files that users read: those in the root, the manual, and the READMEs in packages. */
+/** The Markdown files whose links and commands are checked: those in the root, the manual, and the READMEs of packages and tests. */
 export function documentationPages(): string[] {
-  return listRepositoryPaths().filter((path) => /^([^/]+|docs\/.+|packages\/.+\/README)\.md$/.test(path));
+  return listRepositoryPaths().filter((path) => /^([^/]+|docs\/.+|packages\/.+\/README|test\/README)\.md$/.test(path));
 }
 
 export function readRepoFile(path: string): string {

@@ -1,5 +1,5 @@
 /**
- * The CI gate: runs a test suite under the retry and skip rules in docs/internals/testing.md.
+ * The CI gate: runs a test suite under the retry and skip rules in test/README.md.
  *
  * Usage: `node main.ts SUMMARY COMMAND...`, where COMMAND eventually runs Vitest. Appends `counts PASSED FAILED` and
  * human-readable notes to the file SUMMARY. Exits with 1 if anything failed.
