@@ -1,4 +1,4 @@
-import { EventLog, type EventRanges, EventRecorder, type LoggedEvent } from '@polder/core/clocks';
+import { EventLog, type EventRanges, EventRecorder, inCausalOrder, type LoggedEvent } from '@polder/core/clocks';
 
 const events: LoggedEvent[] = [];
 const sink = (event: LoggedEvent) => events.push(event);
@@ -17,7 +17,7 @@ const log = EventLog.from(events);
 
 function print(title: string, found: EventRanges) {
   console.log(title);
-  for (const id of found.inCausalOrder()) {
+  for (const id of inCausalOrder(log, found)) {
     const { process, text, data } = log.event(id);
     console.log(`  ${process}: ${text}`);
     if (data !== undefined) console.log(`    ${JSON.stringify(data)}`);

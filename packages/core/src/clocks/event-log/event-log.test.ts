@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { directCauses, shortestChain } from './causal-chain.ts';
+import { inCausalOrder } from './causal-order.ts';
 import type { EventId } from './event.ts';
 import { EventLog } from './event-log.ts';
 import type { EventRanges } from './event-ranges.ts';
@@ -16,7 +17,7 @@ function allEventIds({ events }: RandomRun): EventId[] {
 
 function expectSet(run: RandomRun, ranges: EventRanges, expected: readonly EventId[]): void {
   expect(sortAscending(ranges.events())).toEqual(expected);
-  const ordered = ranges.inCausalOrder();
+  const ordered = inCausalOrder(run.log, ranges);
   expect(sortAscending(ordered)).toEqual(expected);
   expect(ordered.filter((event, index) => ordered.slice(index).some((later) => run.past[event]?.has(later)))).toEqual(
     [],

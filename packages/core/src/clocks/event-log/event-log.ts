@@ -276,6 +276,6 @@ export class EventLog {
       const [from, to] = getBounds(slot);
       if (from <= to) ranges.push({ process: this.#table.processes[slot] as string, from, to });
     }
-    return new EventRanges(ranges, this.#find, (event) => this.past(event).count);
+    return new EventRanges(ranges, this.#find);
   }
 }

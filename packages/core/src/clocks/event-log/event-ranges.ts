@@ -17,16 +17,9 @@ export class EventRanges {
   readonly ranges: readonly EventRange[];
   readonly count: number;
   readonly #findEvent: (process: string, sequence: number) => EventId | null;
-  readonly #countPast: (event: EventId) => number;
 
-  /** `countPast` returns the size of an event's causal past. */
-  constructor(
-    ranges: readonly EventRange[],
-    find: (process: string, sequence: number) => EventId | null,
-    countPast: (event: EventId) => number,
-  ) {
+  constructor(ranges: readonly EventRange[], find: (process: string, sequence: number) => EventId | null) {
     this.ranges = ranges;
-    this.#countPast = countPast;
     this.#findEvent = find;
     let count = 0;
     for (const { from, to } of ranges) count += to - from + 1;
@@ -38,13 +31,6 @@ export class EventRanges {
     checkArgument(STRING, process, 'process', usage);
     checkArgument(INTEGER, sequence, 'sequence', usage);
     return this.ranges.some((range) => range.process === process && range.from <= sequence && sequence <= range.to);
-  }
-
-  /** Returns the events in an order in which every cause precedes its effects. */
-  inCausalOrder(): EventId[] {
-    // The past of an effect contains that of its cause, and the cause itself.
-    const events = [...this.events()].map((event) => ({ event, pastSize: this.#countPast(event) }));
-    return events.sort((a, b) => a.pastSize - b.pastSize).map(({ event }) => event);
   }
 
   /** Yields the events grouped by process, in sequence order. */

@@ -1,4 +1,5 @@
 export { directCauses, shortestChain } from './causal-chain.ts';
+export { inCausalOrder } from './causal-order.ts';
 export type { ClockProblem } from './check-clocks.ts';
 export type { EventId, EventKind, EventReference, LoggedEvent, StoredEvent } from './event.ts';
 export { buildEventLog, EventLog, type EventLogResult } from './event-log.ts';

@@ -3,7 +3,8 @@ import { checkArgument, NON_NEGATIVE, objectWith } from '../../base/argument-che
 import { withoutColours } from '../../base/decode-text.ts';
 import { type Chart, ChartBuilder } from '../chart.ts';
 import { drawChartSvg, drawChartText, truncate } from '../chart-drawing.ts';
-import { directCauses, directPredecessors } from './causal-chain.ts';
+import { directCauses } from './causal-chain.ts';
+import { firstInCausalOrder } from './causal-order.ts';
 import { type EventId, type StoredEvent } from './event.ts';
 import { type EventLog, LOG_VALIDATOR } from './event-log.ts';
 
@@ -33,7 +34,7 @@ export function layOut(log: EventLog, limit: number = Number.POSITIVE_INFINITY):
   const usage = 'spaceTimeText(log), or spaceTimeSvg(log, 100) for the first 100 events';
   checkArgument(LOG_VALIDATOR, log, 'log', usage);
   checkArgument(NON_NEGATIVE, limit, 'limit', usage);
-  const order = causalOrder(log, limit);
+  const order = firstInCausalOrder(log, limit);
   const columns = new Map<string, number>();
   const rowByEvent = new Map(order.map((event, row) => [event, row] as const));
   const rows = order.map((id): SpaceTimeRow => {
@@ -44,29 +45,6 @@ export function layOut(log: EventLog, limit: number = Number.POSITIVE_INFINITY):
     return { id, event, column, from };
   });
   return { processes: [...columns.keys()], rows, leftOut: log.size - order.length };
-}
-
-function causalOrder(log: EventLog, limit: number): EventId[] {
-  const order: EventId[] = [];
-  const emitted = new Set<EventId>();
-  // Searches depth first without recursion, because a chain can be as long as the log.
-  for (let next = 0; next < log.size && order.length < limit; next++) {
-    const stack = [next];
-    while (stack.length > 0 && order.length < limit) {
-      const event = stack.at(-1) as EventId;
-      const pendingCause = emitted.has(event)
-        ? undefined
-        : directPredecessors(log, event).find((cause) => !emitted.has(cause));
-      if (pendingCause !== undefined) stack.push(pendingCause);
-      else {
-        stack.pop();
-        if (emitted.has(event)) continue;
-        emitted.add(event);
-        order.push(event);
-      }
-    }
-  }
-  return order;
 }
 
 function toChart({ processes, rows }: SpaceTime): Chart {
