@@ -92,7 +92,7 @@ function releaseBody(body: unknown): void {
   }
 }
 
-function getProperty(subject: unknown, name: string): unknown {
+export function getProperty(subject: unknown, name: string): unknown {
   return typeof subject === 'object' && subject !== null ? (subject as Record<string, unknown>)[name] : undefined;
 }
 

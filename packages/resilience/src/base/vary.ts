@@ -1,5 +1,5 @@
 /** Decides whether a response to one request may answer another request, by its `Vary` header (RFC 9111, 4.1). */
-import { getHeader } from './response.ts';
+import { getHeader, getProperty } from './response.ts';
 
 interface RequestHeaders {
   getHeader(name: string): string | undefined;
@@ -10,7 +10,7 @@ export type SelectingHeaders = readonly (readonly [name: string, value: string |
 
 /** Returns null for `Vary: *`, which no other request matches. */
 export function listSelectingHeaders(response: unknown, request: RequestHeaders | undefined): SelectingHeaders | null {
-  const vary = getHeader((response as { readonly headers?: unknown } | null | undefined)?.headers, 'vary');
+  const vary = getHeader(getProperty(response, 'headers'), 'vary');
   const names: readonly string[] = vary?.toLowerCase().match(/[^\s,]+/g) ?? [];
   return names.includes('*') ? null : names.map((name) => [name, request?.getHeader(name)]);
 }
