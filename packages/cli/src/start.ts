@@ -9,16 +9,16 @@ import { CLUSTER_COMMAND_GROUPS, type CommandGroup } from './cluster-groups.ts';
 import { readCommandIndex } from './command-index.ts';
 import { runProcess } from './run-process.ts';
 
-function isNamed(groups: readonly CommandGroup[], words: readonly string[]): boolean {
-  return groups.some(({ commands }) => commands.some((command) => words.includes(command)));
+function isNamed(groups: readonly CommandGroup[], word = ''): boolean {
+  return groups.some(({ commands }) => commands.includes(word));
 }
 
 const args = process.argv.slice(2);
-if (isNamed(CLUSTER_COMMAND_GROUPS, args.slice(0, 1))) {
+if (isNamed(CLUSTER_COMMAND_GROUPS, args[0])) {
   void runProcess(CLUSTER_COMMAND_GROUPS);
 } else {
   const index = readCommandIndex();
   // The command may follow `help` or `--`. After any other word, the arguments belong to a mistyped command.
-  const words = args.filter((arg) => !arg.startsWith('-') && arg !== 'help').slice(0, 1);
-  void (isNamed(index, words) ? import('./main.ts') : runProcess(index));
+  const word = args.find((arg) => !arg.startsWith('-') && arg !== 'help');
+  void (isNamed(index, word) ? import('./main.ts') : runProcess(index));
 }
