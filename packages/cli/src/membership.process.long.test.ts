@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { checkHistory } from './chaos/verdict.ts';
 import { type ClusterFile, clientUrl, readClusterFile } from './cluster/cluster-file.ts';
 import { sendControlRequest } from './cluster/control.ts';
@@ -115,9 +115,14 @@ async function listMembers(): Promise<{ name: string; id: string; isLearner: boo
 async function nextMemberId(): Promise<number> {
   const [first] = readCluster().members;
   if (first === undefined) throw new Error('expected the cluster to have members');
-  let status = await fetchStatus(clientUrl(readCluster(), first));
-  while (status === null) status = await fetchStatus(clientUrl(readCluster(), first));
-  return status.configuration.nextMember;
+  return vi.waitFor(
+    async () => {
+      const status = await fetchStatus(clientUrl(readCluster(), first));
+      if (status === null) throw new Error(`${first.name} does not answer`);
+      return status.configuration.nextMember;
+    },
+    { timeout: 30_000 },
+  );
 }
 
 /** Starts a process that waits to be added. Pass `reservation` if the member was already added with that ID and port. */
