@@ -1,6 +1,4 @@
-/**
- * Checks that the `etcd3` sample in docs/guides/migrating.md compiles, and that its "before" and "after" versions both run.
- */
+/** Checks that the samples in docs/guides/migrating.md for `etcd3`, Redlock and node-cron compile and run. */
 
 import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
@@ -28,4 +26,29 @@ console.log('old leader', observer.leader());
   );
   for (const line of ['index undefined', 'index false', 'before: elected', 'after: elected', 'old leader here'])
     expect(outputLines).toContain(line);
+});
+
+it('the samples for migrating from Redlock and node-cron take a lock and run a task', async () => {
+  const samples = await readSamples('guides/migrating');
+  const findSample = (call: string): string => samples.find((sample) => sample.includes(call)) ?? '';
+  const outputLines = await runSamples(
+    'migrating-recipes',
+    `
+import { inProcess } from '@polder/client';
+import { startMember } from '@polder/server';
+
+const store = inProcess(await startMember({ name: 'm1', members: ${JSON.stringify(await loopbackMembers(1))} }));
+const writeReport = async ({ signal, token }: { signal: AbortSignal; token: number }) =>
+  console.log('report', signal.aborted, token > 0);
+const controller = new AbortController();
+const { signal } = controller;
+const task = async () => {
+  console.log('task');
+  controller.abort();
+};
+${findSample("store.lock('report'")}
+${findSample("store.schedule('report'").replace('0 3 * * *', '* * * * * *')}
+`,
+  );
+  expect(outputLines).toEqual(['report false true', 'task', '']);
 });
