@@ -124,8 +124,8 @@ describe('the SPECs', () => {
 describe('dependencies', () => {
   const manifests = repoPaths.filter((path) => /^(packages\/[^/]+\/|scripts\/node\/)?package\.json$/.test(path));
 
-  test('every dependency of every package is listed in docs/internals/dependencies.md', () => {
-    const documentation = readRepoFile('docs/internals/dependencies.md');
+  test('every dependency of every package is listed in docs/internals/dependencies.md or scripts/README.md', () => {
+    const documentation = readRepoFile('docs/internals/dependencies.md') + readRepoFile('scripts/README.md');
     const missing = manifests.flatMap((path) => {
       const manifest = JSON.parse(readRepoFile(path)) as Record<string, Record<string, string> | undefined>;
       return ['dependencies', 'devDependencies', 'optionalDependencies', 'peerDependencies']
