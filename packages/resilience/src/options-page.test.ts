@@ -69,10 +69,11 @@ function formatDefault(value: unknown): string {
   return typeof value === 'number' ? value.toLocaleString('en') : String(value);
 }
 
-/** Returns the doc comment of the exported function `name`. */
+/** Returns the doc comment of the exported function `name`, without its `@param` tags. */
 function extractDescription(source: string, name: string): string {
   const before = source.slice(0, source.search(new RegExp(`^export function ${name}\\b`, 'm')));
-  return unwrapComment(before.slice(before.lastIndexOf('/**') + 3, before.lastIndexOf('*/')));
+  const comment = before.slice(before.lastIndexOf('/**') + 3, before.lastIndexOf('*/'));
+  return unwrapComment(comment.replace(/[\s*]*@param .*/s, ''));
 }
 
 test.each(POLICIES)('the doc comments of %s cover every option and its default', (_, file, interfaceName, defaults) => {
