@@ -52,8 +52,11 @@ export class Balancer extends Backends implements Disposable {
 }
 
 /**
- * Creates a load balancer. `source` is either `store.follow({ prefix: 'services/api/' })` or a list of addresses. To
- * replace the list later, call `set()`.
+ * Creates a load balancer.
+ *
+ * @param source Either `store.follow({ prefix: 'services/api/' })`, or a list of addresses as `host:port` or as URLs.
+ *   To replace the list later, call `set()`.
+ * @param options How addresses are read from registrations, and the timeout and retry budget of requests.
  */
 export function balancer(source: BackendSource, options?: BalancerOptions): Balancer {
   return new Balancer(source, options);

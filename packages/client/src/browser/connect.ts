@@ -26,8 +26,12 @@ const MAX_WATCHES = 5;
 const clock: Clock = { ...systemClock, sleep: (ms, signal) => systemClock.sleep(ms, signal) };
 
 /**
- * Connects a web page to a Polder or etcd cluster through its JSON gateway. `urls` are member URLs such as
- * `https://10.0.0.1:2379`. The members must allow the page's origin (`--cors`).
+ * Connects a web page to a Polder or etcd cluster through its JSON gateway. The members must allow the page's origin
+ * (`--cors`).
+ *
+ * @param urls Member URLs such as `https://10.0.0.1:2379`, with a scheme and without credentials. The page fails over
+ *   between these, and discovers no other members.
+ * @param options Credentials and a key prefix. `timeout` and `signal` apply only to connecting.
  */
 export async function connect(urls: readonly string[], options: WebConnectOptions = {}): Promise<WebStore> {
   checkOptions('connect', options, ['signal', 'timeout', 'user', 'prefix']);

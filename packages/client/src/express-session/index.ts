@@ -52,7 +52,11 @@ export class RegisterStore extends expressSession.Store {
   readonly #missedIds = new Map<string, string>();
   #generate: Generate | undefined;
 
-  /** With a promise, the store can be created before `connect` has finished. Its calls then wait for that. */
+  /**
+   * @param registers `store.registers`, or a promise of it. With a promise, the session store can be created before
+   *   `connect` has finished. Its calls then wait for that.
+   * @param options The sessions' key prefix and lifetime, and the settings of the store's calls.
+   */
   constructor(registers: Registers | Promise<Registers>, options: RegisterStoreOptions = {}) {
     super();
     if (!(registers instanceof Promise) && typeof registers?.session !== 'function')

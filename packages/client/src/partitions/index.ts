@@ -10,8 +10,10 @@ export { repartition } from './repartition.ts';
 
 /**
  * Opens several clusters as one store. A key's cluster is chosen by the hash of its first segment (the part before the
- * first slash). The first call records the list of clusters in one of the clusters. Later calls must list the same
- * clusters, in any order. Closing the result closes all stores.
+ * first slash). The first call records the list of clusters in one of the clusters. Closing the result closes all
+ * stores.
+ *
+ * @param stores One connected store for each cluster. Every call must list the same clusters, in any order.
  */
 export async function partitioned(stores: readonly Store[]): Promise<Store> {
   const placement = await readPlacement(stores);

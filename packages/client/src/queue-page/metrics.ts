@@ -32,6 +32,9 @@ const GAUGES: readonly (readonly [name: string, help: string, of: (queue: Counte
  * Returns a scrape function, which counts the jobs of each queue and resolves with gauges in Prometheus's text format.
  * Reuse the function: it caches the queues that it has discovered. It rejects if a read from the store fails or exceeds
  * the store's `timeout`.
+ *
+ * @param store The store that holds the queues, with the same `prefix` as their producers and workers.
+ * @param options Which queues to count.
  */
 export function queueMetrics(
   store: BasicStore,

@@ -74,7 +74,12 @@ interface PageResponse {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** Returns a handler for `node:http` or Express that serves the page, whatever the path of the request is. */
+/**
+ * Returns a handler for `node:http` or Express that serves the page, whatever the path of the request is.
+ *
+ * @param store The store that holds the queues, with the same `prefix` as their producers and workers.
+ * @param options Who may use the page, and which queues it shows. `allow` is required.
+ */
 export function queuePage<Request extends IncomingMessage = IncomingMessage>(
   store: BasicStore,
   options: QueuePageOptions<Request>,

@@ -65,39 +65,92 @@ export interface RegisterMemberStatus {
 
 /** The leaderless store of a Polder cluster (docs/guides/registers.md). All methods fail with a `ClientError`. */
 export interface Registers {
-  /** `entry` is null if the key is missing or has expired. */
+  /**
+   * `entry` is null if the key is missing or has expired.
+   *
+   * @param key At most 4,096 bytes of UTF-8, including the connection's `prefix`.
+   * @param options The consistency level, and the call's timeout and abort signal.
+   */
   read(key: string, options?: RegisterReadOptions): Promise<RegisterResult & { readonly entry: RegisterEntry | null }>;
+  /**
+   * Creates or overwrites a register.
+   *
+   * @param key At most 4,096 bytes of UTF-8, including the connection's `prefix`.
+   * @param value Bytes, or a string, which is stored as UTF-8. At most 1 MiB.
+   * @param options The consistency level, copies and expiry, and the call's timeout and abort signal.
+   */
   write(key: string, value: Bytes, options?: RegisterWriteOptions): Promise<RegisterResult>;
+  /**
+   * Deletes a register.
+   *
+   * @param key At most 4,096 bytes of UTF-8, including the connection's `prefix`.
+   * @param options The consistency level and copies, and the call's timeout and abort signal.
+   */
   delete(key: string, options?: Omit<RegisterWriteOptions, 'ttl'>): Promise<RegisterResult>;
-  /** Reads the concurrent values of a key in a `siblings` bucket, latest first. */
+  /**
+   * Reads the concurrent values of a key in a `siblings` bucket, latest first.
+   *
+   * @param key At most 4,096 bytes of UTF-8, including the connection's `prefix`.
+   * @param options The consistency level, and the call's timeout and abort signal.
+   */
   siblings(
     key: string,
     options?: RegisterReadOptions,
   ): Promise<RegisterResult & { readonly siblings: readonly RegisterEntry[] }>;
   /**
-   * Replaces the siblings of a key (none, one or several) with the result of `merge`, or deletes them if that is null.
-   * `merge` is called once. A retry may store its result twice, so merging a value with itself must change nothing.
-   * Updates of one key through one connection take turns. The timeout applies to that wait, the read and the write.
+   * Replaces the siblings of a key with the result of `merge`. Updates of one key through one connection take turns.
+   * The timeout applies to that wait, the read and the write.
+   *
+   * @param key A key in a `siblings` bucket.
+   * @param merge Called once with the siblings (none, one or several). Returns the new value, or null to delete them. A
+   *   retry may store its result twice, so merging a value with itself must change nothing.
+   * @param options The consistency level, copies and expiry, and the call's timeout and abort signal.
    */
   update(
     key: string,
     merge: (siblings: readonly RegisterEntry[]) => Bytes | null | Promise<Bytes | null>,
     options?: RegisterWriteOptions,
   ): Promise<RegisterResult>;
-  /** Yields the values under a prefix in key order, one entry for each sibling. The timeout applies to each page. */
-  entries(span: { readonly prefix: string }, options?: RegisterListOptions): AsyncIterable<RegisterEntry>;
+  /**
+   * Yields the values under a prefix in key order, one entry for each sibling.
+   *
+   * @param span The keys to list. Registers support only a prefix, not `from` and `to`.
+   * @param options The consistency level, a page callback, an abort signal, and the timeout for each page.
+   */
+  entries(
+    span: {
+      /** The start of the keys. An empty string selects all keys. */
+      readonly prefix: string;
+    },
+    options?: RegisterListOptions,
+  ): AsyncIterable<RegisterEntry>;
   /**
    * Reads a prefix every second, causally by default, and yields its entries at first and whenever they have changed.
    * `isOld` marks entries from a member that is cut off from the majority, and the last entries while no member
-   * answers. Ends when `signal` aborts.
+   * answers.
+   *
+   * @param span The keys to follow. Each poll reads all of them, so keep them few. None may have several siblings.
+   * @param options The consistency level, the timeout for each page, and a signal that ends the iteration.
    */
   follow(
-    span: { readonly prefix: string },
+    span: {
+      /** The start of the keys. An empty string selects all keys. */
+      readonly prefix: string;
+    },
     options?: RegisterReadOptions,
   ): AsyncIterable<ReadonlyMap<string, RegisterEntry> & { readonly isOld: boolean }>;
-  /** Returns the state of the member that this client uses. */
+  /**
+   * Returns the state of the member that this client uses.
+   *
+   * @param options The call's timeout and abort signal.
+   */
   status(options?: RequestOptions): Promise<RegisterMemberStatus>;
-  /** Continues the session that `token` comes from, or begins one. It sends nothing, and needs no closing. */
+  /**
+   * Continues a session, or begins one. It sends nothing, and needs no closing.
+   *
+   * @param token The `token` of a session or of a result, which may come from another process. Omit it or pass null to
+   *   begin a new session.
+   */
   session(token?: string | null): RegisterSession;
 }
 

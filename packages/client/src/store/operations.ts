@@ -98,7 +98,11 @@ export interface KeySpan {
 export const NO_LEASE = 0n;
 const UNBOUNDED: Uint8Array = new Uint8Array(0);
 
-/** Builds conditions on one key. */
+/**
+ * Builds conditions on one key.
+ *
+ * @param name The key: a non-empty string, or its UTF-8 bytes.
+ */
 export function key(name: Bytes): {
   isAbsent(): Condition;
   exists(): Condition;
@@ -147,8 +151,21 @@ export function unchangedSince(span: Span, revision: number): Condition {
   return comparison;
 }
 
-/** Builds a write. Without `lease`, the key is detached from its current lease. */
-export function put(name: Bytes, value: Bytes, options?: { readonly lease?: Lease | undefined }): Operation {
+/**
+ * Builds a write, for `txn` or `Transaction.include`.
+ *
+ * @param name The key: a non-empty string, or its UTF-8 bytes.
+ * @param value Bytes, or a string, which is stored as UTF-8.
+ * @param options The key's lease.
+ */
+export function put(
+  name: Bytes,
+  value: Bytes,
+  options?: {
+    /** The key is deleted when this lease ends. Default: none, which detaches the key from its current lease. */
+    readonly lease?: Lease | undefined;
+  },
+): Operation {
   if (options !== undefined) checkOptions('put', options, ['lease']);
   const step: Step = {
     operation: true,

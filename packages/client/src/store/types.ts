@@ -235,26 +235,49 @@ export interface JobDetails<T> {
 
 // The narrower overloads of `add` and `reschedule` come last, because programs derive types from them with `Parameters`.
 export interface Queue<T> {
-  /** Resolves when the job is stored. */
+  /**
+   * Resolves when the job is stored.
+   *
+   * @param value The job's payload, which is stored as JSON. A `Date` arrives as a string, and a non-empty `Map` or
+   *   `Set` is rejected.
+   * @param options The job's id, group, priority and start time. `after` is a delay or a `Date`.
+   */
   add(value: T, options?: WithDate<AddOptions>): Promise<{ readonly id: string; readonly isNew: boolean }>;
+  /**
+   * Resolves when the job is stored.
+   *
+   * @param value The job's payload, which is stored as JSON.
+   * @param options The job's id, group, priority and delay.
+   */
   add(value: T, options?: AddOptions): Promise<{ readonly id: string; readonly isNew: boolean }>;
   /**
    * Adds any number of jobs, with backpressure: it reads `jobs` only as fast as the store accepts them. Resolves with
-   * the number of new jobs. After an error, some jobs may have been stored. `timeout` applies to each job, from the
-   * moment it is read.
+   * the number of new jobs. After an error, some jobs may have been stored.
+   *
+   * @param jobs Objects with a `value` and the options of `add`, except for `transaction`, `signal` and `timeout`.
+   * @param options An abort signal, and a timeout that applies to each job from the moment it is read.
    */
   addAll(jobs: Iterable<NewJob<T>> | AsyncIterable<NewJob<T>>, options?: RequestOptions): Promise<number>;
   /**
-   * Claims jobs and runs `handler` for each, at least once. A job is acked when the handler returns, and retried if it
-   * throws.
+   * Claims jobs and runs `handler` for each, at least once.
+   *
+   * @param handler Runs one attempt, and is awaited. The job is acked when it returns, and retried if it throws.
+   * @param options The worker's concurrency, retry policy and stop signal.
    */
   work(handler: (job: Job<T>) => unknown, options?: WorkOptions<T>): Promise<void>;
   /**
    * Lists the dead-lettered jobs in the order of their ids, each with its last error. `details` has that error's stack
-   * and causes, if any. The list starts at `fromId`, and has at most `limit` jobs (default: no limit).
+   * and causes, if any.
+   *
+   * @param options The page to list, and the call's timeout and abort signal.
    */
   failed(
-    options?: RequestOptions & { readonly fromId?: string | undefined; readonly limit?: number | undefined },
+    options?: RequestOptions & {
+      /** The id at which the list starts, inclusive. Default: the first. */
+      readonly fromId?: string | undefined;
+      /** Maximum number of jobs. Default: no limit. */
+      readonly limit?: number | undefined;
+    },
   ): Promise<
     readonly {
       readonly id: string;
@@ -267,7 +290,11 @@ export interface Queue<T> {
       readonly failedMs?: number | undefined;
     }[]
   >;
-  /** Counts the waiting jobs and the jobs that workers have claimed. */
+  /**
+   * Counts the waiting jobs and the jobs that workers have claimed.
+   *
+   * @param options The call's timeout and abort signal.
+   */
   status(
     options?: RequestOptions,
   ): Promise<{ readonly waiting: number; readonly running: number; readonly isPaused: boolean }>;
@@ -276,9 +303,15 @@ export interface Queue<T> {
    * (the jobs with the same `key`) is at its concurrency limit.
    *
    * `dueMs` is a Unix timestamp, `attempt` the number of attempts so far, and `error` the error of the last attempt.
-   * Default `limit`: 100.
+   *
+   * @param options The length of the list, and the call's timeout and abort signal.
    */
-  waiting(options?: RequestOptions & { readonly limit?: number | undefined }): Promise<
+  waiting(
+    options?: RequestOptions & {
+      /** Maximum number of jobs. Default: 100. */
+      readonly limit?: number | undefined;
+    },
+  ): Promise<
     readonly {
       readonly id: string;
       readonly key?: string | undefined;
@@ -289,7 +322,11 @@ export interface Queue<T> {
       readonly error?: string | undefined;
     }[]
   >;
-  /** Lists the jobs that workers have claimed. */
+  /**
+   * Lists the jobs that workers have claimed.
+   *
+   * @param options The call's timeout and abort signal.
+   */
   running(options?: RequestOptions): Promise<
     readonly {
       readonly id: string;
@@ -301,41 +338,114 @@ export interface Queue<T> {
       readonly startedMs?: number | undefined;
     }[]
   >;
-  /** Looks up a job. Resolves with null unless it is waiting, running or dead-lettered. */
+  /**
+   * Looks up a job. Resolves with null unless it is waiting, running or dead-lettered.
+   *
+   * @param id The id that `add` was given or has returned.
+   * @param options The call's timeout and abort signal.
+   */
   get(id: string, options?: RequestOptions): Promise<JobDetails<T> | null>;
   /**
-   * Removes a waiting job. With `running: true`, a running job is removed too, and its `signal` is aborted. Resolves
-   * with false if there is no such job.
+   * Removes a waiting job. Resolves with false if there is no such job.
+   *
+   * @param id The id that `add` was given or has returned.
+   * @param options Whether to cancel a running job, and the call's timeout and abort signal.
    */
-  cancel(id: string, options?: RequestOptions & { readonly running?: boolean | undefined }): Promise<boolean>;
-  /** Removes the waiting and delayed jobs that were added before the call, and resolves with their number. */
+  cancel(
+    id: string,
+    options?: RequestOptions & {
+      /** Whether a running job is removed too, which aborts its `signal`. Default: false. */
+      readonly running?: boolean | undefined;
+    },
+  ): Promise<boolean>;
+  /**
+   * Removes the waiting and delayed jobs that were added before the call, and resolves with their number.
+   *
+   * @param options The call's timeout and abort signal.
+   */
   cancelAll(options?: RequestOptions): Promise<number>;
-  /** Sets a waiting job's due time to a date, or to now plus a delay. Resolves with false if no such job is waiting. */
-  reschedule(id: string, options: RequestOptions & { readonly after: Duration | Date }): Promise<boolean>;
-  reschedule(id: string, options: RequestOptions & { readonly after: Duration }): Promise<boolean>;
-  /** Stops all workers from claiming jobs until `resume`. Jobs can still be added, and running jobs finish. */
+  /**
+   * Sets a waiting job's due time. Resolves with false if no such job is waiting.
+   *
+   * @param id The id that `add` was given or has returned.
+   * @param options The new due time, and the call's timeout and abort signal.
+   */
+  reschedule(
+    id: string,
+    options: RequestOptions & {
+      /** A delay from now, or a date. A date in the past makes the job due at once. */
+      readonly after: Duration | Date;
+    },
+  ): Promise<boolean>;
+  /**
+   * Sets a waiting job's due time. Resolves with false if no such job is waiting.
+   *
+   * @param id The id that `add` was given or has returned.
+   * @param options The new delay, and the call's timeout and abort signal.
+   */
+  reschedule(
+    id: string,
+    options: RequestOptions & {
+      /** The delay from now. */
+      readonly after: Duration;
+    },
+  ): Promise<boolean>;
+  /**
+   * Stops all workers from claiming jobs until `resume`. Jobs can still be added, and running jobs finish.
+   *
+   * @param options The call's timeout and abort signal.
+   */
   pause(options?: RequestOptions): Promise<void>;
+  /**
+   * Lets workers claim jobs again after `pause`.
+   *
+   * @param options The call's timeout and abort signal.
+   */
   resume(options?: RequestOptions): Promise<void>;
-  /** Requeues a dead-lettered job and resets its attempts. Resolves with false if no such job has failed. */
+  /**
+   * Requeues a dead-lettered job and resets its attempts. Resolves with false if no such job has failed.
+   *
+   * @param id The job's id, as `failed` lists it.
+   * @param options The call's timeout and abort signal.
+   */
   retry(id: string, options?: RequestOptions): Promise<boolean>;
-  /** Deletes a dead-lettered job and frees its id. Resolves with false if no such job has failed. */
+  /**
+   * Deletes a dead-lettered job and frees its id. Resolves with false if no such job has failed.
+   *
+   * @param id The job's id, as `failed` lists it.
+   * @param options The call's timeout and abort signal.
+   */
   discard(id: string, options?: RequestOptions): Promise<boolean>;
   /**
    * Requeues dead-lettered jobs in the order in which they failed, and resolves with the number requeued. After an
    * error, some jobs may already have been requeued.
+   *
+   * @param options The minimum age of the failures, and the call's timeout and abort signal.
    */
   retryAll(options?: BulkOptions): Promise<number>;
-  /** Like `retryAll`, but deletes the jobs. */
+  /**
+   * Like `retryAll`, but deletes the jobs.
+   *
+   * @param options The minimum age of the failures, and the call's timeout and abort signal.
+   */
   discardAll(options?: BulkOptions): Promise<number>;
 }
 
-/**
- * When a schedule runs: at the interval `every`, or on a `cron` pattern in a `timeZone` such as `Europe/Amsterdam`
- * (default: UTC).
- */
+/** When a schedule runs: either at an interval, or on a cron pattern. */
 export type ScheduleTimes =
-  | { readonly every: Duration; readonly cron?: undefined; readonly timeZone?: undefined }
-  | { readonly every?: undefined; readonly cron: string; readonly timeZone?: string | undefined };
+  | {
+      /** The interval between the starts of two runs. A new schedule runs immediately. */
+      readonly every: Duration;
+      readonly cron?: undefined;
+      readonly timeZone?: undefined;
+    }
+  | {
+      readonly every?: undefined;
+      /** A pattern such as `30 8 * * MON-FRI`, with an optional first field for seconds. */
+      readonly cron: string;
+      /** The time zone of `cron`, such as `Europe/Amsterdam`. Default: UTC. */
+      readonly timeZone?: string | undefined;
+    };
 
 export interface ScheduledRun extends LockHandle {
   /**
@@ -385,9 +495,16 @@ export interface TxnResult {
 
 /** The primitives of every store, whether it is a remote cluster or an in-process member. Recipes use nothing else. */
 export interface BasicStore {
+  /**
+   * Reads one key, linearizably by default. `entry` is null if the key does not exist.
+   *
+   * @param key A non-empty string, or its UTF-8 bytes.
+   * @param options The revision or consistency of the read, and the call's timeout and abort signal.
+   */
   get(
     key: Bytes,
     options?: RequestOptions & {
+      /** Reads the state at this earlier revision, which must not have been compacted. Default: the latest. */
       readonly revision?: number | undefined;
       /** Lets any member serve the read from its own state, which may be stale (etcd: serializable). Default: false. */
       readonly allowStale?: boolean | undefined;
@@ -395,15 +512,43 @@ export interface BasicStore {
       readonly mayBeOld?: boolean | undefined;
     },
   ): Promise<GetResult>;
+  /**
+   * Reads the entries of a span linearizably, in key order.
+   *
+   * @param span `{ prefix }`, or `{ from, to }` with an exclusive `to`. Omit `to` for no upper bound.
+   * @param options The limit and revision of the read, and the call's timeout and abort signal.
+   */
   range(
     span: Span,
-    options?: RequestOptions & { readonly limit?: number | undefined; readonly revision?: number | undefined },
+    options?: RequestOptions & {
+      /** Maximum number of entries, at least 1. Default: no limit. */
+      readonly limit?: number | undefined;
+      /** Reads the state at this earlier revision, which must not have been compacted. Default: the latest. */
+      readonly revision?: number | undefined;
+    },
   ): Promise<RangeResult>;
+  /**
+   * Creates or overwrites a key.
+   *
+   * @param key A non-empty string, or its UTF-8 bytes.
+   * @param value Bytes, or a string, which is stored as UTF-8. By default, the cluster accepts requests of up to
+   *   1.5 MiB.
+   * @param options The key's lease, and the call's timeout and abort signal.
+   */
   put(
     key: Bytes,
     value: Bytes,
-    options?: RequestOptions & { readonly lease?: Lease | undefined },
+    options?: RequestOptions & {
+      /** The key is deleted when this lease ends. Default: none, which detaches the key from its current lease. */
+      readonly lease?: Lease | undefined;
+    },
   ): Promise<{ readonly revision: number }>;
+  /**
+   * Deletes keys atomically. `deleted` is the number of keys that existed.
+   *
+   * @param keyOrSpan One key, `{ prefix }`, or `{ from, to }` with an exclusive `to`.
+   * @param options The call's timeout and abort signal.
+   */
   delete(
     keyOrSpan: Bytes | Span,
     options?: RequestOptions,
@@ -411,6 +556,11 @@ export interface BasicStore {
   /**
    * Atomically runs `then` if all conditions in `when` hold, and `otherwise` if not. A false condition is no error:
    * check `succeeded` in the result.
+   *
+   * @param when Conditions from `key(…)`, `lock.held` or `job.held`. An empty list always holds.
+   * @param then Operations from `put`, `get`, `del` or `job.done`. By default, the cluster accepts up to 128.
+   * @param otherwise The operations that run if a condition is false. Default: none.
+   * @param options The call's timeout and abort signal.
    */
   txn(
     when: readonly Condition[],
@@ -418,6 +568,12 @@ export interface BasicStore {
     otherwise?: readonly Operation[],
     options?: RequestOptions,
   ): Promise<TxnResult>;
+  /**
+   * Yields each change once and in order. Without `from`, it starts with the changes after this call.
+   *
+   * @param keyOrSpan One key, `{ prefix }`, or `{ from, to }` with an exclusive `to`.
+   * @param options Where the watch starts, what it reports, and when it ends.
+   */
   watch(
     keyOrSpan: Bytes | Span,
     options?: {
@@ -425,17 +581,21 @@ export interface BasicStore {
       readonly from?: number | undefined;
       /** Whether each change includes the key's previous entry. */
       readonly previous?: boolean | undefined;
+      /** Ends the iteration without an error. */
       readonly signal?: AbortSignal | undefined;
       /** Whether the process may exit while the watch is open, like an unref'd timer. Default: false. */
       readonly isBackground?: boolean | undefined;
     },
   ): AsyncIterable<Change>;
   /**
-   * Grants a lease and keeps it alive. Pass `keepAlive: false` to disable keep-alives: the lease then expires after
-   * `ttl`, so its keys act as server-side timers.
+   * Grants a lease, and by default keeps it alive.
+   *
+   * @param options The lease's time to live, and whether it is renewed.
    */
   lease(options: {
+    /** How long the lease lasts without a keep-alive. It is rounded up to whole seconds. */
     readonly ttl: Duration;
+    /** If false, the lease expires after `ttl`, so its keys act as server-side timers. Default: true. */
     readonly keepAlive?: boolean | undefined;
     /** @deprecated Use `keepAlive`. */
     readonly isRenewed?: boolean | undefined;
@@ -446,12 +606,21 @@ export interface BasicStore {
 export interface Store extends BasicStore, AsyncDisposable {
   /**
    * Runs an optimistic transaction: `work` reads from one snapshot, and its writes commit only if nothing that it read
-   * has changed. On a conflict, `work` runs again. The `once` option handles lost responses: the client finds out
-   * whether the transaction committed, and retries only if it did not.
+   * has changed.
+   *
+   * @param work Reads and writes through its argument, and returns the result of the call. It runs again after a
+   *   conflict, so it must have no other side effects. If it throws, nothing is written.
+   * @param options The handling of lost responses, an abort signal, and the timeout for all attempts together.
    */
   transact<T>(
     work: (t: Transaction) => Promise<T>,
-    options?: RequestOptions & { readonly once?: boolean | undefined },
+    options?: RequestOptions & {
+      /**
+       * Handles a lost response: the client finds out whether the transaction committed, and retries only if it did
+       * not. Default: false.
+       */
+      readonly once?: boolean | undefined;
+    },
   ): Promise<T>;
   /**
    * Lists and watches the span: yields all its entries immediately, and again after each change.
@@ -459,46 +628,83 @@ export interface Store extends BasicStore, AsyncDisposable {
    * Service instances (see `register`) stay in the map for a grace period after an outage, so that they have time to
    * register again. `isOld` is true if a list of instances may be stale, because some of them are in that grace period
    * or the store is not responding.
+   *
+   * @param span `{ prefix }`, or `{ from, to }` with an exclusive `to`. Omit `to` for no upper bound.
+   * @param options The signal that stops following.
    */
   follow(
     span: Span,
-    options?: { readonly signal?: AbortSignal | undefined },
+    options?: {
+      /** Ends the iteration without an error. */
+      readonly signal?: AbortSignal | undefined;
+    },
   ): AsyncIterable<ReadonlyMap<string, Entry> & { readonly isOld?: boolean }>;
   /**
-   * Acquires a lock, in FIFO order. If the process dies, the lock expires `ttl` (default: 10 s) after its last
-   * keep-alive. The wait has no limit unless you set `timeout`, after which the call fails with `Timeout`. `timeout: 0`
-   * makes the call a try-lock. `holders` defaults to 1, and a higher value turns the lock into a counting semaphore.
+   * Acquires a lock, in FIFO order.
+   *
+   * @param name Identifies the lock in all processes. The lock uses the keys under `NAME/`, so store nothing else
+   *   there.
+   * @param options The lock's expiry and capacity, and the limits of the wait. The wait has no limit unless you set
+   *   `timeout`, after which the call fails with `Timeout`. `timeout: 0` makes the call a try-lock.
    */
   lock(
     name: string,
-    options?: RequestOptions & { readonly ttl?: Duration | undefined; readonly holders?: number | undefined },
+    options?: RequestOptions & {
+      /** If the process dies, the lock expires this long after its last keep-alive. Default: 10 s. */
+      readonly ttl?: Duration | undefined;
+      /**
+       * Maximum number of concurrent holders. A value above 1 turns the lock into a counting semaphore. Use the same
+       * value in all processes. Default: 1.
+       */
+      readonly holders?: number | undefined;
+    },
   ): Promise<LockHandle>;
   /**
    * Campaigns in an election, and runs `work` each time this process becomes leader. Resolves once `work` returns
-   * without having lost leadership, or once `signal` is aborted. Other processes can read `value` with `leader()`.
+   * without having lost leadership, or once `signal` is aborted.
+   *
+   * @param name Identifies the election in all processes. It uses the keys under `NAME/`, so store nothing else there.
+   * @param work Runs for one term, and should stop when `term.signal` is aborted. Leadership is released when it
+   *   returns or throws.
+   * @param options The candidate's value, lease and stop signal.
    */
   lead(
     name: string,
     work: (term: LockHandle) => unknown,
     options?: {
+      /** Ends the campaign, and aborts the signal of the current term. */
       readonly signal?: AbortSignal | undefined;
+      /** If the process dies, its leadership expires this long after its last keep-alive. Default: 10 s. */
       readonly ttl?: Duration | undefined;
+      /** What `leader()` yields while this process leads, such as its address. Default: an empty string. */
       readonly value?: string | undefined;
     },
   ): Promise<void>;
-  /** Yields the current leader, and yields again whenever the leader changes. Yields null while there is no leader. */
+  /**
+   * Yields the current leader, and yields again whenever the leader changes. Yields null while there is no leader.
+   *
+   * @param name The name that the candidates pass to `lead`.
+   * @param options The signal that stops observing.
+   */
   leader(
     name: string,
-    options?: { readonly signal?: AbortSignal | undefined },
+    options?: {
+      /** Ends the iteration without an error. */
+      readonly signal?: AbortSignal | undefined;
+    },
   ): AsyncIterable<{ readonly value: string; readonly token: number } | null>;
   /**
-   * Caches a key's JSON value and keeps it current. `parse` validates each new value, and `initial` is used while the
-   * key is absent.
+   * Caches a key's JSON value and keeps it current.
+   *
+   * @param key The key that holds the JSON. It need not exist yet.
+   * @param options How values are validated, and the value to use without one.
    */
   value<T>(
     key: string,
     options: {
+      /** Validates and converts each new value, which it receives as parsed JSON. It throws to reject the value. */
       readonly parse: (json: unknown) => T;
+      /** The value while the key is absent, or until it first holds a valid value. */
       readonly initial: T;
       /** Called when the stored value is not JSON or `parse` rejects it. The cache keeps the last valid value. */
       readonly onInvalid?: ((error: unknown) => void) | undefined;
@@ -508,32 +714,71 @@ export interface Store extends BasicStore, AsyncDisposable {
   ): Promise<Value<T>>;
   /**
    * Registers a service instance as `services/SERVICE/ID` until this process exits. Others discover it with `follow`.
+   *
+   * @param service The name that all instances of the service share.
+   * @param id Unique among the instances. If the id is still registered, as after a restart, the call waits for that
+   *   registration to end.
+   * @param value Stored as JSON. By default, `balancer` reads its field `address`.
+   * @param options The registration's expiry, and the limits of the wait. `timeout` defaults to `ttl` plus 5 s.
    */
   register(
     service: string,
     id: string,
     value: unknown,
-    options?: RequestOptions & { readonly ttl?: Duration | undefined },
+    options?: RequestOptions & {
+      /** If the process dies, the registration expires this long after its last keep-alive. Default: 10 s. */
+      readonly ttl?: Duration | undefined;
+    },
   ): Promise<Registration>;
-  /** Opens a durable job queue. */
+  /**
+   * Opens a durable job queue.
+   *
+   * @param name Any non-empty string. Producers and workers that use the same name share the queue, which need not be
+   *   created first.
+   * @param options The rate limit of the queue's workers.
+   */
   queue<T>(name: string, options?: QueueOptions): Queue<T>;
   /**
    * Runs `work` on a schedule, in one process at a time. A single catch-up run replaces any missed, interrupted or
-   * failed runs. `onError` receives the errors of failed runs, and defaults to a process warning.
+   * failed runs.
+   *
+   * @param name Identifies the schedule in all processes. Its state is stored under `schedules/NAME`.
+   * @param work Performs one run, and should stop when `run.signal` is aborted. If it throws, the run is retried with
+   *   backoff.
+   * @param options When the schedule runs, how it stops, and where its errors go.
    */
   schedule(
     name: string,
     work: (run: ScheduledRun) => unknown,
     options: ScheduleTimes & {
+      /** Withdraws this process from the schedule, after which the call resolves. */
       readonly signal?: AbortSignal | undefined;
       /** Whether `signal` lets a run finish, as in a queue's `work`, instead of aborting `run.signal`. Default: false. */
       readonly graceful?: boolean | undefined;
+      /** If the process dies, another takes over this long after its last keep-alive. Default: 10 s. */
       readonly ttl?: Duration | undefined;
+      /** Called with the error of each failed run. Default: a process warning. */
       readonly onError?: ((error: unknown) => void) | undefined;
     },
   ): Promise<void>;
-  /** A distributed rate limit: all processes together get `limit` permits in any window of length `per`. */
-  rateLimit(name: string, options: { readonly limit: number; readonly per: Duration }): RateLimit;
+  /**
+   * A distributed rate limit: all processes together get `limit` permits in any window of length `per`.
+   *
+   * @param name Identifies the limit in all processes. Its state is stored under `rates/NAME/`.
+   * @param options The rate, which should be the same in all processes.
+   */
+  rateLimit(
+    name: string,
+    options: {
+      /** Maximum number of permits in one window, at least 1. */
+      readonly limit: number;
+      /**
+       * The length of the sliding window. Permits expire with leases, which last whole seconds, so a short window
+       * yields a noticeably lower rate than configured.
+       */
+      readonly per: Duration;
+    },
+  ): RateLimit;
   /** Returns the shared storage for the option `votes` of `sharedBreaker` in `@polder/resilience`. */
   breakerVotes(): BreakerVotes;
 }
@@ -566,8 +811,17 @@ export type MemberStatus =
 export interface RemoteStore extends Store {
   /** The leaderless store, with a consistency level for each request. Only Polder has it. */
   readonly registers: import('../registers/types.ts').Registers;
+  /**
+   * Lists the cluster's members, including learners.
+   *
+   * @param options The call's timeout and abort signal.
+   */
   members(options?: RequestOptions): Promise<readonly ClusterMember[]>;
-  /** Queries every known member. A member that fails is reported in the result, and never causes a rejection. */
+  /**
+   * Queries every known member. A member that fails is reported in the result, and never causes a rejection.
+   *
+   * @param options Has no effect: the requests have their own time limit, and cannot be aborted.
+   */
   status(options?: RequestOptions): Promise<readonly MemberStatus[]>;
 }
 

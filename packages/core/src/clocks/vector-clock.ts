@@ -34,7 +34,12 @@ export class VectorClock {
   readonly ids: readonly string[];
   private readonly slotCounts: readonly number[];
 
-  /** Creates an empty clock when called without arguments. For other clocks use `tick`, `from` or `fromJson`. */
+  /**
+   * Creates an empty clock when called without arguments. For other clocks use `tick`, `from` or `fromJson`.
+   *
+   * @param membership For internal use: the sorted ids. Omit it.
+   * @param counts For internal use: the count of each id. Omit it.
+   */
   constructor(membership: Membership = NO_MEMBERS, counts: readonly number[] = []) {
     if (!(membership instanceof Membership)) {
       throw invalidArgument(

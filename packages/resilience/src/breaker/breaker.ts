@@ -271,6 +271,9 @@ export class Breaker extends Policy {
 /**
  * Creates a circuit breaker: it rejects calls to a failing target, and probes with a few calls until the target
  * recovers.
+ *
+ * @param options When the breaker opens, and how it recovers. One of `consecutiveFailures`, `failureRate` and `slow` is
+ *   required.
  */
 export function breaker(options: BreakerOptions): Breaker {
   return new Breaker(options);

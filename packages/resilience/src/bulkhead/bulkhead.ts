@@ -51,6 +51,9 @@ export class Bulkhead extends Policy {
 
 /**
  * Limits the number of concurrent calls. A slot is held until the work settles, even if the caller has stopped waiting.
+ *
+ * @param options The maximum number of concurrent calls, or an object with that `limit` and a queue. Without a queue,
+ *   further calls are rejected at once.
  */
 export function bulkhead(options: number | BulkheadOptions): Bulkhead {
   return new Bulkhead(typeof options === 'object' ? options : { limit: options });

@@ -110,6 +110,8 @@ function isJoinable({ callers }: Flight): boolean {
 /**
  * Merges concurrent calls that have the same key into one shared call. The shared call is aborted only when all its
  * callers have aborted.
+ *
+ * @param options The policy's name and runtime. The key is an option of each call.
  */
 export function coalesce(options?: PolicyOptions): Coalesce {
   return new Coalesce(options);

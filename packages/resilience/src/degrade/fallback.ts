@@ -53,7 +53,13 @@ export class Fallback<T> extends Policy<T> {
   }
 }
 
-/** Returns a substitute value instead of an error. The outcome has `degraded: 'fallback'`. */
+/**
+ * Returns a substitute value instead of an error. The outcome has `degraded: 'fallback'`.
+ *
+ * @param substitute Called with each outcome that is replaced. Returns the value that the caller gets instead, or a
+ *   promise of it.
+ * @param options Which outcomes are replaced.
+ */
 export function fallback<T>(
   substitute: (outcome: Outcome<unknown>) => T | PromiseLike<T>,
   options?: FallbackOptions,

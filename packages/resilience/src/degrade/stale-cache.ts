@@ -101,6 +101,8 @@ interface CachedCall {
 /**
  * Replaces a failure with the last good result for its key, like HTTP's `stale-if-error`. Every call is still attempted
  * first. An outcome that comes from the cache has `degraded: 'stale'`.
+ *
+ * @param options The cache's size and maximum age, and which outcomes it replaces.
  */
 export function staleCache(options?: StaleCacheOptions): StaleCache {
   return new StaleCache(options);

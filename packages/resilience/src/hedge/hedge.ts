@@ -126,6 +126,8 @@ export class Hedge extends Policy {
 /**
  * Hedges slow calls: starts another attempt, takes the first success and cancels the rest. Dean and Barroso, The Tail
  * at Scale, 2013.
+ *
+ * @param options The delay, number and budget of hedged attempts. `after` and `idempotent` are required.
  */
 export function hedge(options: HedgeOptions): Hedge {
   return new Hedge(options);

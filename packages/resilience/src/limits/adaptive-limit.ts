@@ -89,7 +89,11 @@ export class AdaptiveLimit extends Policy {
   }
 }
 
-/** Limits concurrency, and adapts the limit to the target's latency and dropped calls. */
+/**
+ * Limits concurrency, and adapts the limit to the target's latency and dropped calls.
+ *
+ * @param options The bounds of the limit, how it adapts, and the queue for waiting calls.
+ */
 export function adaptiveLimit(options?: AdaptiveLimitOptions): AdaptiveLimit {
   return new AdaptiveLimit(options);
 }

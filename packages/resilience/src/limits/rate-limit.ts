@@ -42,7 +42,11 @@ export class RateLimit extends Policy {
   }
 }
 
-/** Limits the number of calls that start per time interval. A call holds its permit while an inner policy queues it. */
+/**
+ * Limits the number of calls that start per time interval. A call holds its permit while an inner policy queues it.
+ *
+ * @param options The rate, its pacing, and how long a call may wait for a permit.
+ */
 export function rateLimit(options: RateLimitOptions): RateLimit {
   return new RateLimit(options);
 }

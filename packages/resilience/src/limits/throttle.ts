@@ -48,6 +48,8 @@ export class Throttle extends Policy {
 /**
  * Sheds load on the client: rejects a fraction of the calls that an overloaded target would reject anyway. Some calls
  * always pass.
+ *
+ * @param options What counts as a rejection by the target, and when throttling starts.
  */
 export function throttle(options?: ThrottleOptions): Throttle {
   return new Throttle(options);

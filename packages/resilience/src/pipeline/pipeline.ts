@@ -126,7 +126,13 @@ export class Pipeline<Substitute = never, RequiredOptions extends RunOptionName 
   }
 }
 
-/** Composes policies, outermost first: the first policy sees a call first and its outcome last. */
+/**
+ * Composes policies into a pipeline.
+ *
+ * @param name Identifies the pipeline in errors, telemetry and `inspect()`.
+ * @param policies One or more policies, outermost first: the first sees a call first and its outcome last. They must
+ *   have the same runtime, and none may appear twice.
+ */
 export function pipeline<const Policies extends readonly [AnyPolicy, ...AnyPolicy[]]>(
   name: string,
   ...policies: Policies

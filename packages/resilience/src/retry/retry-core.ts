@@ -147,6 +147,8 @@ export class RetryBudget {
 /**
  * Creates a retry budget. It limits retries to a fraction of the calls, plus a few per second, across all policies that
  * share it.
+ *
+ * @param options The budget's ratio, minimum rate and burst.
  */
 export function retryBudget(options?: RetryBudgetOptions): RetryBudget {
   return new RetryBudget(options);

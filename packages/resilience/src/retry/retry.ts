@@ -178,7 +178,11 @@ export class Retry extends Policy {
   }
 }
 
-/** Retries transient failures with exponential backoff and jitter, within a retry budget. */
+/**
+ * Retries transient failures with exponential backoff and jitter, within a retry budget.
+ *
+ * @param options Which failures are retried, how often, with which backoff, and within which budget.
+ */
 export function retry(options?: RetryOptions): Retry {
   return new Retry(options);
 }

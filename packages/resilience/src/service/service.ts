@@ -162,6 +162,9 @@ export class Service<Substitute = never, RequiredOptions extends RunOptionName =
 /**
  * Wraps calls to one service with timeouts, budgeted retries and an adaptive concurrency limit. Create one per service
  * and reuse it.
+ *
+ * @param name Identifies the service in errors, telemetry and `inspect()`.
+ * @param options The settings of the built-in policies, and further policies to add.
  */
 export function service<const PerCall extends readonly AnyPolicy[] = readonly []>(
   name: string,

@@ -36,6 +36,7 @@ export class VirtualPlatform implements Platform {
   /** A binary heap. Cancelled timers stay in it until they are due. */
   readonly #heap: VirtualTimer[] = [];
 
+  /** @param seed Determines the random numbers, and so the jitter. It is truncated to 32 bits. Default: 1. */
   constructor(seed = 1) {
     checkUsage(typeof seed === 'number', 'new VirtualPlatform(seed), with a number');
     this.#randomState = seed >>> 0;

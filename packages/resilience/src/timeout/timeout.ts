@@ -49,7 +49,12 @@ export class AttemptTimeout extends Timeout {
   readonly isAttemptTimeout = true;
 }
 
-/** Fails a slow call with TIMEOUT. It covers the whole call, or each attempt if it is placed inside a retry policy. */
+/**
+ * Fails a slow call with TIMEOUT. It covers the whole call, or each attempt if it is placed inside a retry policy.
+ *
+ * @param options The time limit, in milliseconds or as a string such as `'5s'`, or an object with that limit as
+ *   `after`.
+ */
 export function timeout(options: Duration | TimeoutOptions): Timeout {
   return new Timeout(typeof options === 'object' ? options : { after: options });
 }

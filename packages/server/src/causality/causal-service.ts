@@ -52,12 +52,20 @@ const currentService = new AsyncLocalStorage<CausalService>();
 
 /**
  * Logs an event for the service whose request is being handled. Outside of a request it logs nothing and returns null.
+ *
+ * @param text The event's description in the log, such as `charges the card`.
+ * @param details The key that the event accesses, for finding races, and JSON data to log with it.
  */
 export function logEvent(text: string, details?: EventDetails): LoggedEvent | null {
   return currentService.getStore()?.log(text, details) ?? null;
 }
 
-/** Calls `fetch` for the service whose request is being handled. Outside of a request it is the normal `fetch`. */
+/**
+ * Calls `fetch` for the service whose request is being handled. Outside of a request it is the normal `fetch`.
+ *
+ * @param input The URL or request, as for the global `fetch`. Its method, host and path are logged, but not its query.
+ * @param init The options of the global `fetch`. The service's vector clock is added to the headers.
+ */
 export function causalFetch(input: string | URL | Request, init?: RequestInit): Promise<Response> {
   const service = currentService.getStore();
   return service === undefined ? fetch(input, init) : service.fetch(input, init);
@@ -72,7 +80,11 @@ export class CausalService {
   #oversizedClocks = 0;
   #staleIncarnationClocks = 0;
 
-  /** Throws `InvalidProcessName`, `EventLogExists`, or a system error if the file cannot be opened. */
+  /**
+   * Throws `InvalidProcessName`, `EventLogExists`, or a system error if the file cannot be opened.
+   *
+   * @param options The process's name, its log file, and the format of its clock headers.
+   */
   constructor(options: CausalServiceOptions) {
     checkArgument(
       OPTIONS_VALIDATOR,

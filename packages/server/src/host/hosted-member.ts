@@ -52,8 +52,11 @@ export abstract class HostedMember implements AsyncDisposable {
   }
 
   /**
-   * Transfers leadership to `to`, or to the first reachable voter. Resolves with the new leader. Throws `NotLeader`,
-   * `UnknownMember` or `NotReachable`. Throws `Timeout` after at most five seconds; the transfer may still complete.
+   * Transfers leadership, and resolves with the new leader. Throws `NotLeader`, `UnknownMember` or `NotReachable`.
+   * After a `Timeout`, the transfer may still complete.
+   *
+   * @param to The name of a voter. Default: the first reachable one.
+   * @param options The call's timeout (default: 5 s) and abort signal.
    */
   async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {
     if (to !== undefined) checkArgument(WELL_FORMED_STRING, to, 'to');
@@ -61,7 +64,11 @@ export abstract class HostedMember implements AsyncDisposable {
     return this.#host.requests.transferLeadership(to, options);
   }
 
-  /** Transfers leadership, fails pending requests with an unknown outcome, and releases all resources. */
+  /**
+   * Transfers leadership, fails pending requests with an unknown outcome, and releases all resources.
+   *
+   * @param options Whether the shutdown is graceful.
+   */
   async close(options: CloseOptions = {}): Promise<void> {
     checkArgument(CLOSE_OPTIONS, options, 'options');
     return this.#host.close({ graceful: readRenamedOption(options, 'graceful') ?? true });

@@ -125,8 +125,17 @@ export interface EmbeddedOptions {
 
 /** A cluster member needs the member list and its own name. Without a list it runs as a single member. */
 export type Placement =
-  | { readonly name: string; readonly members: readonly MemberAddresses[] }
-  | { readonly name?: string; readonly members?: undefined };
+  | {
+      /** This member's name, which must be in `members`. */
+      readonly name: string;
+      /** All initial members, including this one. Each needs a unique name, and a unique id of at least 1. */
+      readonly members: readonly MemberAddresses[];
+    }
+  | {
+      /** The name of the single member. Default: "m1". */
+      readonly name?: string;
+      readonly members?: undefined;
+    };
 
 type AnyDriverOptions = DriverOptions<unknown, unknown, unknown, unknown>;
 

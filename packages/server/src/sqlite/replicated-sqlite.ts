@@ -135,7 +135,11 @@ export class ReplicatedSqlite extends HostedMember {
     return this.#member.publicApi.status();
   }
 
-  /** Makes this member's database durable now and compacts its log, so that the next start is fast. */
+  /**
+   * Makes this member's database durable now and compacts its log, so that the next start is fast.
+   *
+   * @param options The call's timeout (default: ten minutes) and abort signal.
+   */
   snapshot(options: CallOptions = {}): Promise<void> {
     return this.#member.publicApi.snapshot(options);
   }
@@ -151,12 +155,15 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   /**
-   * Defines a named transaction. Each call runs at this member, in its caller's async context. Arguments and results are
-   * copied.
+   * Defines a named transaction. Each call runs at this member, in its caller's async context. Arguments and results
+   * are copied.
    *
-   * `run` may use the clock and randomness, because only its effect is replicated. It may be retried before it takes
-   * effect, so it must have no side effects outside the database. It may be asynchronous if it awaits only its own
-   * statements. If it throws, the transaction is rolled back and the caller gets the error as `cause`.
+   * @param name Must be unique among the transactions that are defined on this object.
+   * @param run Receives the SQL interface and the call's arguments. It may use the clock and randomness, because only
+   *   its effect is replicated. It may be retried before it takes effect, so it must have no side effects outside the
+   *   database. It may be asynchronous if it awaits only its own statements. If it throws, the transaction is rolled
+   *   back and the caller gets the error as `cause`.
+   * @param options Has no effect. For a timeout or an abort signal, use `within` on the result.
    */
   transaction<Args extends unknown[], Result>(
     name: string,
@@ -193,6 +200,10 @@ export class ReplicatedSqlite extends HostedMember {
   /**
    * Runs one statement, as a database driver does: a `select` as a read, and any other statement as a separate
    * transaction.
+   *
+   * @param text One SQL statement. For several, use `batch`.
+   * @param values The values of the statement's `?` placeholders, in order. Default: none.
+   * @param options The timeout, abort signal and integer format. `local` applies only to reads.
    */
   async execute(
     text: string,
@@ -215,7 +226,13 @@ export class ReplicatedSqlite extends HostedMember {
     return { columns: [], rows: [], changes: 0, lastInsertRowid: 0 };
   }
 
-  /** Runs the statements as one transaction. */
+  /**
+   * Runs the statements as one transaction.
+   *
+   * @param statements Each has one SQL statement as `text`, and the `values` of its placeholders. They run in order,
+   *   and each has one result.
+   * @param options The call's timeout and abort signal.
+   */
   async batch(statements: readonly BoundStatement[], options: CallOptions = {}): Promise<StatementResult[]> {
     checkArgument(BOUND_STATEMENTS, statements, 'statements');
     checkArgument(CALL_OPTIONS, options, 'options');
@@ -228,9 +245,12 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   /**
-   * Runs the pending migrations in order, each atomically and once per cluster. A migration given as an SQL string
-   * has no name, so its content identifies it, ignoring line endings. Throws `MigrationFailed`, `MigrationRefused` or
-   * `Timeout` (by default after ten minutes).
+   * Runs the pending migrations in order, each atomically and once per cluster. Throws `MigrationFailed`,
+   * `MigrationRefused` or `Timeout` (by default after ten minutes).
+   *
+   * @param migrations `{ name, sql }` or `{ name, run }`, an array of those with unique names, or one SQL string. A
+   *   string has no name, so its content identifies it, ignoring line endings.
+   * @param options The baseline, a progress callback, an abort signal, and the timeout for all migrations together.
    */
   async migrate(migrations: string | Migration | readonly Migration[], options: MigrateOptions = {}): Promise<void> {
     await this[MIGRATE_LIST](migrations, options);
@@ -252,7 +272,13 @@ export class ReplicatedSqlite extends HostedMember {
     await this.#rewrite(options, (rewriter) => migrate(rewriter, plan));
   }
 
-  /** Like `migrate`, but for a folder of `.sql` files, such as those that drizzle-kit or Prisma generate. */
+  /**
+   * Like `migrate`, but for a folder of `.sql` files, such as those that drizzle-kit or Prisma generate.
+   *
+   * @param folder A path or a `file:` URL. The folder holds `.sql` files, or a `NAME/migration.sql` or `NAME/up.sql`
+   *   for each migration.
+   * @param options The baseline, a progress callback, an abort signal, and the timeout for all migrations together.
+   */
   async migrateFolder(folder: string | URL, options: MigrateOptions = {}): Promise<void> {
     await this[MIGRATE_FOLDER](folder, options);
   }
@@ -264,7 +290,11 @@ export class ReplicatedSqlite extends HostedMember {
     await this.#rewrite(options, (rewriter) => migrate(rewriter, plan));
   }
 
-  /** Rebuilds the database, which frees its unused pages. Like a migration, it blocks writes but not reads. */
+  /**
+   * Rebuilds the database, which frees its unused pages. Like a migration, it blocks writes but not reads.
+   *
+   * @param options The call's timeout (default: ten minutes) and abort signal.
+   */
   async vacuum(options: CallOptions = {}): Promise<void> {
     checkArgument(CALL_OPTIONS, options, 'options');
     await this.#rewrite(options, (rewriter) => rewriter.perform(VACUUM));
@@ -280,7 +310,12 @@ export class ReplicatedSqlite extends HostedMember {
     return operation.finally(() => this.#longOperations.delete(operation));
   }
 
-  /** Runs `query` as a linearizable read, on any member. It blocks the event loop while it runs. */
+  /**
+   * Runs `query` as a linearizable read, on any member. It blocks the event loop while it runs.
+   *
+   * @param query Runs read-only statements, and returns the result of the call. It must be synchronous.
+   * @param options Whether the read may be stale, and the call's timeout and abort signal.
+   */
   async read<Result>(
     query: (sql: Sql) => Result & NotAsync<Result, 'a query must not be asynchronous'>,
     options: SqliteReadOptions = {},
@@ -304,6 +339,10 @@ export class ReplicatedSqlite extends HostedMember {
   /**
    * Runs one `select` in a child process and returns the rows. Use this for slow queries: the event loop is not
    * blocked, and a timeout interrupts the query.
+   *
+   * @param text One read-only SQL statement.
+   * @param values The values of the statement's `?` placeholders, in order. Default: none.
+   * @param options The consistency, integer format, abort signal and timeout (default: one minute).
    */
   async query(
     text: string,
@@ -323,8 +362,11 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   /**
-   * Writes a copy of the data to a new file, an ordinary SQLite database, without blocking transactions. Throws
-   * `NotEmpty` if the file exists. `restoreSqlite` starts a new cluster from the copy.
+   * Writes a copy of the data to a new file, an ordinary SQLite database, without blocking transactions.
+   * `restoreSqlite` starts a new cluster from the copy.
+   *
+   * @param file The path of the copy. If the file exists, the call throws `NotEmpty`.
+   * @param options Whether the copy may be stale, an abort signal, and the timeout (default: one hour).
    */
   async backup(file: string, options: SqliteReadOptions = {}): Promise<void> {
     checkArgument(WELL_FORMED_STRING, file, 'file');
@@ -387,6 +429,9 @@ function isMigration(value: unknown): boolean {
 /**
  * Starts a member: alone, or in a cluster with `members` and `name`. Needs Node 22.13 or later. Resolves and throws
  * like `startReplicated`, and may also throw `DatabaseLocked`, `UnsupportedNode` or `UnsupportedSystem`.
+ *
+ * @param options The member's data directory, and its cluster and network settings.
+ * @param environment Dependencies and thresholds that tests override. Applications can omit it.
  */
 export async function replicatedSqlite(
   options: SqliteOptions,

@@ -60,6 +60,8 @@ const OPTIONS_VALIDATOR = fields<RestoreSqliteOptions>(
  * Restores a member from a database file. Resolves when the data directory is durable. A failed restore leaves no
  * files there. All initial members of the new cluster must be restored from the same file. Throws `NotEmpty`,
  * `DamagedDatabase`, and the errors of the file system and of `FileDisk.open`.
+ *
+ * @param options The database file, the directory to create, and the identity of the new member.
  */
 export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void> {
   checkArgument(OPTIONS_VALIDATOR, options, 'options');

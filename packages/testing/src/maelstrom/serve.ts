@@ -7,6 +7,9 @@ import { MessageNode, type NodeProgram } from './node.ts';
  * Runs the program as a Maelstrom node if the calling module is the main module, and does nothing if that module was
  * imported. Messages arrive on stdin and leave on stdout, one JSON object per line. Errors go to stderr. Maelstrom
  * never restarts the process, so saved values stay in memory.
+ *
+ * @param program Called once with the node, to register its handlers. The same function can be passed to `nodes`.
+ * @param meta The calling module's `import.meta`, which tells whether it is the main module.
  */
 export function serve(program: NodeProgram, { main, filename }: ImportMeta): void {
   if (!(main ?? realpathSync(process.argv[1] ?? '') === filename)) return;

@@ -115,7 +115,13 @@ interface MemberSpec extends HostOptions {
   readonly env: () => Readonly<Record<string, string>> | undefined;
 }
 
-/** Returns a protocol to pass to `scenario`. Each member of the protocol runs the Node program in `file`. */
+/**
+ * Returns a protocol to pass to `scenario`. Each member of the protocol runs the Node program in `file`.
+ *
+ * @param file The program's entry file, as a `file:` URL or as a path from the working directory.
+ * @param options The members, the other hosts, and how clients perform an operation. `members` and `operation` are
+ *   required.
+ */
 export async function program<State = unknown>(
   file: string | URL,
   options: ProgramOptions<State>,

@@ -69,8 +69,12 @@ export function record<Types extends ProtocolTypes>(scenario: Scenario<Types>, s
 }
 
 /**
- * Replays a trace. Throws `TraceDoesNotFit` if the trace needs members or clients that this scenario does not have. The
- * option `variations` is ignored for asynchronous members.
+ * Replays a trace. Throws `TraceDoesNotFit` if the trace needs members or clients that this scenario does not have.
+ *
+ * @param scenario The scenario in which the trace was recorded. Its code may have changed since, for example to test a
+ *   fix.
+ * @param trace The recorded run: the `trace` in the report of `record`, or a saved trace that `parseTrace` has read.
+ * @param options How many variations of the trace to try. They are ignored for asynchronous members.
  */
 export async function replay<Types extends ProtocolTypes>(
   scenario: Scenario<Types>,

@@ -44,6 +44,7 @@ interface SearchOptions {
 
 /** Options of `simulate` with a scenario. */
 export interface SimulateOptions<Types extends ProtocolTypes> extends SearchOptions {
+  /** The result of `scenario(…)`, with its workload, faults and checks. */
   readonly scenario: Scenario<Types>;
 }
 
@@ -99,8 +100,11 @@ const GRACE_PERIOD_MS = 120_000;
 
 /**
  * Returns a test function that runs `body` under many seeds: `test('…', simulate(async () => { … }))`. Each seed
- * reloads the test file inside the simulator, with fresh copies of its imports. An error thrown by the body, such as a
- * failed assertion, is the violation.
+ * reloads the test file inside the simulator, with fresh copies of its imports.
+ *
+ * @param body The test, which may be asynchronous. An error that it throws, such as a failed assertion, is the
+ *   violation.
+ * @param options The seeds to run, and the faults and hosts of the simulation.
  */
 export function simulate(body: () => unknown, options?: SimulateBodyOptions): TestFunction;
 /**
@@ -113,6 +117,8 @@ export function simulate(body: () => unknown, options?: SimulateBodyOptions): Te
  *
  * If the environment variable `POLDER_SEED` is set, only that seed runs. An attached debugger then stops before the
  * last reported step. To stop at another step, set `POLDER_STOP` to that step's time in milliseconds.
+ *
+ * @param options The scenario, and the seeds to run.
  */
 export function simulate<Types extends ProtocolTypes>(options: SimulateOptions<Types>): TestFunction;
 export function simulate(bodyOrOptions: object, bodyOptions: SimulateBodyOptions = {}): TestFunction {

@@ -146,7 +146,9 @@ export type States<State> = readonly (State | null)[];
 
 /** Options of `programs`. */
 export interface ProgramsOptions<Request, State> {
+  /** The name of the protocol, and by default of its scenario in traces. */
   readonly name: string;
+  /** Number of members. Their IDs are 1 to n. */
   readonly members: number;
   /** Clients send operations only to the members numbered 1 to this value. Default: all. */
   readonly askedMembers?: number;

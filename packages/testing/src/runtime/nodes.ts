@@ -20,7 +20,11 @@ export interface NodesOptions<State>
  */
 type Request = ClientOperation | Body;
 
-/** Creates a protocol to pass to `scenario`. Every member runs `program`. */
+/**
+ * Creates a protocol to pass to `scenario`. Every member runs `program`.
+ *
+ * @param nodesOptions The protocol's name, the number of members, their program and their invariants.
+ */
 export function nodes<State = unknown>(nodesOptions: NodesOptions<State>): AsyncProtocol<ProgramTypes<Request>> {
   checkProtocolOptions(
     nodesOptions,

@@ -13,8 +13,10 @@ import { fetchMemberStatuses, listMembers } from './members.ts';
 
 /**
  * Connects to a Polder or etcd (3.4 or newer) cluster. Resolves once a member responds and reports a leader.
- * `endpoints` are addresses such as `10.0.0.1:2379`. One is enough, but listing several lets the client connect while a
- * member is down.
+ *
+ * @param endpoints Addresses such as `10.0.0.1:2379`, optionally with `http://` or `https://`. One is enough, but
+ *   listing several lets the client connect while a member is down.
+ * @param options Credentials, a key prefix and connection settings. `timeout` and `signal` apply only to connecting.
  */
 export async function connect(endpoints: readonly string[], options: ConnectOptions = {}): Promise<RemoteStore> {
   const basicStore = await connectBasicStore(endpoints, options, systemClock);

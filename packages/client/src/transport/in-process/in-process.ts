@@ -43,8 +43,10 @@ export interface EmbeddedStoreOptions {
 }
 
 /**
- * Returns the store of an in-process member, such as the result of `startMember` from `@polder/server`. Closing the
- * store does not close the member, which may have other users.
+ * Returns the store of an in-process member. Closing the store does not close the member, which may have other users.
+ *
+ * @param member The result of `startMember` from `@polder/server`.
+ * @param options The key prefix, which applies to the store and to its registers.
  */
 export function inProcess(
   member: EmbeddedMember,

@@ -22,6 +22,7 @@ export interface ConnectionEvent {
 export interface ConnectOptions extends RequestOptions {
   /** TLS certificates. To rotate them, pass a function: it is called for each new connection. */
   readonly tls?: Certificates | (() => Certificates | Promise<Certificates>) | undefined;
+  /** The account to log in with, if the cluster has authentication enabled. */
   readonly user?: User | undefined;
   /** A namespace: it is prepended to every key that is sent, and stripped from every key that is returned. */
   readonly prefix?: string | undefined;
@@ -29,5 +30,6 @@ export interface ConnectOptions extends RequestOptions {
   readonly batch?: boolean | undefined;
   /** If false, `connect` also resolves once a member's registers are ready, which need no leader. Default: true. */
   readonly requireLeader?: boolean | undefined;
+  /** Called when the client starts (`up`) or stops (`down`) using a member. */
   readonly onConnection?: ((event: ConnectionEvent) => void) | undefined;
 }

@@ -98,7 +98,12 @@ export class EventLog {
     this.#find = (process, sequence) => this.find(process, sequence);
   }
 
-  /** Creates a log from events in any order. Unlike `buildEventLog`, it throws `MalformedClock` if a clock is wrong. */
+  /**
+   * Creates a log from events in any order. Unlike `buildEventLog`, it throws `MalformedClock` if a clock is wrong.
+   *
+   * @param events The events of all processes, such as those that each `EventRecorder` has passed to its `sink`.
+   * @param options Whether events may be missing or repeated.
+   */
   static from(events: Iterable<EventInput>, options?: EventLogOptions): EventLog {
     const result = buildEventLog(events, options);
     if (result.type === 'valid') return result.log;

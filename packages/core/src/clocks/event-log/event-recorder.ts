@@ -45,7 +45,11 @@ export class EventRecorder {
   readonly #sink: (event: LoggedEvent) => void;
   #clock: VectorClock = VectorClock.empty;
 
-  /** Throws `InvalidProcessName`. */
+  /**
+   * Throws `InvalidProcessName`.
+   *
+   * @param options The process's name, and the callback that receives its events.
+   */
   constructor(options: EventRecorderOptions) {
     checkArgument(
       OPTIONS_VALIDATOR,

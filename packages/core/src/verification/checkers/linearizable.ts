@@ -89,6 +89,10 @@ const DEFAULT_STATES_PER_EVENT = 10;
  * Checks whether a history is linearizable (Herlihy and Wing, 1990). Each operation must appear to take effect at one
  * instant between its invocation and its return, and the resulting order must explain every response. Keys are checked
  * separately if the model says that they are independent (section 3.3). Throws `MalformedHistory` and `UnknownModel`.
+ *
+ * @param rawHistory The invocations and completions of all clients in real-time order, such as the `events` from
+ *   `readHistory`.
+ * @param options The model, its initial values, and the limits of the search.
  */
 export function checkLinearizable(rawHistory: readonly HistoryEvent[], options: CheckOptions = {}): Verdict {
   checkEvents(rawHistory, USAGE);

@@ -13,6 +13,7 @@ import { type Member, type MemberOptions, type MemberStatus, startMember } from 
 interface WaitOptions {
   /** Milliseconds, or a duration such as `'5s'`. Default: 30 s. */
   readonly timeout?: number | string;
+  /** Ends the wait with `Aborted`. */
   readonly signal?: AbortSignal;
 }
 
@@ -59,7 +60,11 @@ const OPTIONS = fields<ClusterOptions>({
   logLevel: ANYTHING,
 });
 
-/** Starts a cluster in this process. Resolves when every member serves the store and the registers. */
+/**
+ * Starts a cluster in this process. Resolves when every member serves the store and the registers.
+ *
+ * @param options The number of members, the settings that they share, and the limits of the wait for their start.
+ */
 export function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   return Cluster.start(options);
 }

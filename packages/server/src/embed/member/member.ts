@@ -193,6 +193,9 @@ export class Member extends StoreClient {
  * Throws `InvalidOptions`, `UnknownMember`, `InvalidMembers`, `InvalidRegisters`, `NoPeerAddress`, `NotBreakable`,
  * `InvalidCertificate`, `PortInUse`, `ListenFailed`, `CannotListen`, the errors of `FileDisk.open`, `CorruptLog`,
  * `CorruptSnapshot`, `CorruptStore`, `DiskError`, and any error that stops the member immediately.
+ *
+ * @param options The member's cluster, storage, network and key-value store settings.
+ * @param environment Dependencies and thresholds that tests override. Applications can omit it.
  */
 export async function startMember(options: MemberOptions = {}, environment: MemberEnvironment = {}): Promise<Member> {
   return startWithReplacement(options, (currentOptions) => startOnce(currentOptions, environment));

@@ -49,7 +49,11 @@ const OPTIONS = fields<SimulatedClusterOptions>({
   logLevel: ANYTHING,
 });
 
-/** Describes a cluster for a scenario. Nothing starts until the scenario runs, and each seed gets a new cluster. */
+/**
+ * Describes a cluster for a scenario. Nothing starts until the scenario runs, and each seed gets a new cluster.
+ *
+ * @param options The number of members, the settings that they share, and their exposure to faults.
+ */
 export function simulatedCluster(options: SimulatedClusterOptions = {}): SimulatedCluster {
   checkArgument(OPTIONS, options, 'options', 'simulatedCluster({ members: 3 })');
   const { members: count = 3, reliable = false, ...shared } = options;

@@ -112,6 +112,8 @@ export async function writeBackup(snapshot: SnapshotEncoder, path: string): Prom
 /**
  * Creates the data directory for a member of a new cluster. All initial members must be restored from the same file.
  * Sessions of the old cluster are not restored. Throws `NotEmpty`, `MalformedBytes`, and the errors of `FileDisk.open`.
+ *
+ * @param options The backup file, the directory to create, and the identity of the new member.
  */
 export async function restoreReplicated(options: RestoreReplicatedOptions): Promise<void> {
   checkArgument(OPTIONS_VALIDATOR, options, 'options');

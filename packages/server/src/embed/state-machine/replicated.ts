@@ -219,9 +219,18 @@ export class Replicated<Command, Result, View> extends HostedMember {
 
   /**
    * Writes this member's state to a file without blocking commands. `restoreReplicated` creates a new cluster from that
-   * file. The backup is linearizable; with `local: true` it holds this member's possibly stale state.
+   * file.
+   *
+   * @param file The path of the backup. An existing file is replaced atomically.
+   * @param givenOptions The consistency of the backup, and the timeout and abort signal of its linearizable read.
    */
-  async backup(file: string, givenOptions: CallOptions & { readonly local?: boolean } = {}): Promise<void> {
+  async backup(
+    file: string,
+    givenOptions: CallOptions & {
+      /** Whether to back up this member's possibly stale state. Default: false, which makes the backup linearizable. */
+      readonly local?: boolean;
+    } = {},
+  ): Promise<void> {
     const usage = "replicated.backup('counter.backup', { local: true })";
     checkArgument(WELL_FORMED_STRING, file, 'file', usage);
     checkArgument(fields({ ...WAIT_OPTIONS, local: BOOLEAN }), givenOptions, 'options', usage);
@@ -237,6 +246,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
    * Takes a snapshot now and compacts the log, so that the next start is fast. Resolves when everything applied before
    * the call is saved. Throws `Timeout` after `timeoutMs` (default: ten minutes), and `NeedsRaft` with PBFT. Throws
    * `SnapshotPostponed` if another member might be unable to read the snapshot.
+   *
+   * @param options The call's timeout and abort signal.
    */
   async snapshot(options: CallOptions = {}): Promise<void> {
     checkArgument(CALL_OPTIONS, options, 'options');
@@ -273,6 +284,10 @@ export class Replicated<Command, Result, View> extends HostedMember {
   /**
    * Executes a command. Resolves once a majority has it on disk and this member has applied it. If an error's `outcome`
    * is `unknown`, the command may have been executed. To retry safely, use a `session()`.
+   *
+   * @param command The input of `apply`. It must be JSON unless `codecs.command` is set, and at most 1 MiB when
+   *   encoded.
+   * @param options Backpressure, forwarding, an abort signal, and the timeout (default: 5 s).
    */
   propose(command: Command, options?: CommandOptions): Promise<Result> {
     return this.#propose(command, options, ({ value }) => this.#decodeResult(value));
@@ -281,6 +296,10 @@ export class Replicated<Command, Result, View> extends HostedMember {
   /**
    * Like `propose`, but also returns the entry's index and term. The index increases with every command, also across
    * `restoreReplicated`, so it can serve as a fencing token.
+   *
+   * @param command The input of `apply`. It must be JSON unless `codecs.command` is set, and at most 1 MiB when
+   *   encoded.
+   * @param options Backpressure, forwarding, an abort signal, and the timeout (default: 5 s).
    */
   proposeAt(command: Command, options?: CommandOptions): Promise<ProposalResult<Result>> {
     return this.#propose(command, options, ({ index, term, value }) => ({
@@ -332,6 +351,10 @@ export class Replicated<Command, Result, View> extends HostedMember {
   /**
    * Runs a linearizable query: it sees every command that was acknowledged before this call. If the query throws, the
    * error is rethrown.
+   *
+   * @param query Computes the result from the state machine's view. It must be synchronous, and must not change the
+   *   state.
+   * @param options The call's timeout (default: 5 s) and abort signal.
    */
   async read<T>(
     query: (view: ReadOnly<View>) => T & NotAsync<T, 'a query must not be asynchronous'>,
@@ -342,15 +365,22 @@ export class Replicated<Command, Result, View> extends HostedMember {
     return unwrapQueryResult((await this.#host.requests.read(query as Query<View>, options)).value) as T;
   }
 
-  /** Queries this member's own state immediately. The result may be stale. */
+  /**
+   * Queries this member's own state immediately. The result may be stale.
+   *
+   * @param query Computes the result from the state machine's view. It must be synchronous, and must not change the
+   *   state.
+   */
   readLocal<T>(query: (view: ReadOnly<View>) => T & NotAsync<T, 'a query must not be asynchronous'>): T {
     checkArgument(FUNCTION, query, 'query');
     return unwrapQueryResult(this.#host.requests.readLocally(query as Query<View>).value) as T;
   }
 
   /**
-   * Opens a session, which deduplicates retries so that each command is executed exactly once. Pass a token to resume
-   * an earlier session.
+   * Opens a session, which deduplicates retries so that each command is executed exactly once.
+   *
+   * @param token The `token` of an earlier session, to resume it at any member. Omit it to open a new session.
+   * @param options The timeout and abort signal for opening a new session. They do not apply to its commands.
    */
   async session(token?: SessionToken, options: CallOptions = {}): Promise<ReplicatedSession<Command, Result>> {
     const propose = (envelope: Envelope, callOptions: CallOptions): Promise<WithPosition<ApplyOutcome>> =>
@@ -372,6 +402,9 @@ function unwrapQueryResult(result: QueryResult): unknown {
 /**
  * Starts a member that replicates `stateMachine`. Pass `members` and `name` to run it in a cluster. The promise
  * resolves and rejects under the same conditions as that of `startMember`.
+ *
+ * @param options The state machine, and the member's cluster, storage and network settings.
+ * @param environment Dependencies and thresholds that tests override. Applications can omit it.
  */
 export async function startReplicated<Command, Result, State, View>(
   options: ReplicatedOptions<Command, Result, State, View>,

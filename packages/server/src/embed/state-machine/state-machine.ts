@@ -142,9 +142,13 @@ type RequiredCodec<Name extends string, T> =
 
 /** Types that the default codecs do not preserve need a custom codec. */
 export type CodecsOption<Command, Result, State> = {
+  /** Custom encodings, each as `{ encode, decode }`. */
   readonly codecs?: {
+    /** Encodes commands for the log. Default: JSON. */
     readonly command?: ValueCodec<Command>;
+    /** Encodes the results of `apply`. Default: JSON. */
     readonly result?: ValueCodec<Result>;
+    /** Encodes the state for snapshots. The default preserves JSON values, and also types such as `Map` and `Set`. */
     readonly state?: ValueCodec<State>;
   };
 } & RequiredCodec<'command', Command> &

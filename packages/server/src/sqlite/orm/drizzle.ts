@@ -120,6 +120,9 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
 /**
  * Returns a Drizzle database in which each `select` is a linearizable read, and each write is a separate transaction.
  * The callback of `transaction` may await only its own queries, and may run more than once.
+ *
+ * @param db The result of `replicatedSqlite`.
+ * @param options Drizzle's own settings, such as `schema` and `logger` but not `cache`, and a timeout.
  */
 export function drizzle<Tables extends Schema = Record<string, never>>(
   db: ReplicatedSqlite,
@@ -135,6 +138,9 @@ export function drizzle<Tables extends Schema = Record<string, never>>(
  * Runs the pending migrations in a drizzle-kit folder. This function uses `db.migrate`, so all members may call it
  * concurrently. It also maintains Drizzle's migrations table, so you can switch between Drizzle's migrator and this
  * one.
+ *
+ * @param orm The result of `drizzle(db)`.
+ * @param options The folder, the name of Drizzle's migrations table, and the options of `db.migrate`.
  */
 export async function migrate<Tables extends Schema>(
   { $client: db }: ReplicatedDrizzle<Tables>,

@@ -99,6 +99,10 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
 /**
  * Returns a Kysely instance in which each `select` is a linearizable read, and each write is a separate transaction.
  * The callback of `transaction().execute` may await only its own queries, and may run more than once.
+ *
+ * @param db The result of `replicatedSqlite`.
+ * @param options Kysely's own settings, such as `plugins` and `log` but not `dialect`, the integer format and a
+ *   timeout.
  */
 export function kysely<Tables>(db: ReplicatedSqlite, options: KyselyOptions = {}): ReplicatedKysely<Tables> {
   checkArgument(DATABASE_VALIDATOR, db, 'db');
@@ -111,6 +115,9 @@ export function kysely<Tables>(db: ReplicatedSqlite, options: KyselyOptions = {}
  * Runs the provider's new migrations in name order. They go through `db.migrate`, so all members may call this function
  * concurrently. Kysely's own migration table is read and updated, so a database can switch between Kysely's migrator
  * and this one.
+ *
+ * @param orm The result of `kysely(db)`.
+ * @param options The provider, the name of Kysely's migration table, and the options of `db.migrate`.
  */
 export async function migrate<Tables>(
   orm: ReplicatedKysely<Tables>,

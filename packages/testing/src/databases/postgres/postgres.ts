@@ -61,6 +61,8 @@ const LOST_COMMIT_COMMANDS: Readonly<Record<string, CommitFaultTiming>> = {
 /**
  * Creates a PostgreSQL server for the `hosts` option of `program`. If `@electric-sql/pglite` is not installed,
  * `program` rejects with `MissingPackage`.
+ *
+ * @param options The server's schema, extensions and port, and its exposure to faults.
  */
 export function postgres(options: PostgresOptions = {}): Postgres {
   const {

@@ -31,6 +31,8 @@ export interface RedisOptions {
 /**
  * Returns a Redis server for the `hosts` option of `program`. If the Lua package is not installed, `program` rejects
  * with `MissingPackage`.
+ *
+ * @param options The server's persistence and port, and its exposure to faults.
  */
 export function redis(options: RedisOptions = {}): HostService {
   const { keeps, persistence = keeps ?? 'nothing', port = 6379, reliable = false, ...unknownOptions } = options;

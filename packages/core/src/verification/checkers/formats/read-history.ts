@@ -17,8 +17,11 @@ export const FORMATS = ['jsonl', 'log', 'edn'] as const;
 export type HistoryFormat = (typeof FORMATS)[number];
 
 /**
- * Reads a history from a file's bytes or text. The format is detected from the content unless it is given. Throws
- * `MalformedHistory`, `UnknownFormat` and `UnreadableText`.
+ * Parses a recorded history. Throws `MalformedHistory`, `UnknownFormat` and `UnreadableText`.
+ *
+ * @param source A file's bytes or text, not its path.
+ * @param format `jsonl` (JSON lines), `log` (Jepsen's log) or `edn` (Jepsen's history). By default, it is detected from
+ *   the content.
  */
 export function readHistory(source: string | Uint8Array, format?: string): RecordedHistory {
   checkArgument(TEXT_OR_BYTES, source, 'source', "readHistory(readFileSync(path), 'jsonl')");

@@ -74,7 +74,12 @@ export class SimulatedCluster extends CheckedCluster<RaftMessage, RaftRules, Inv
   }
 }
 
-/** Creates a simulated Raft cluster in one line: `cluster(5, { seed: 7 })`. The default seed is 1. */
+/**
+ * Creates a simulated Raft cluster in one line: `cluster(5, { seed: 7 })`.
+ *
+ * @param members Number of members, from 1 to 31. Their IDs are 1 to n.
+ * @param options The seed (default: 1), and the members' timing, storage and snapshot settings.
+ */
 export function cluster(members: number, options: Partial<Omit<ClusterOptions, 'members'>> = {}): SimulatedCluster {
   const usage = 'cluster(5, { seed: 7 })';
   checkArgument(MEMBER_COUNT, members, 'members', usage);

@@ -199,9 +199,11 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
 
 /** Options of a simulated cluster. */
 export interface ClusterOptions<Message, Rules> extends StoreOptions<Message, Rules> {
+  /** An integer that determines every random choice, so that the same calls give the same run. */
   readonly seed: number;
   /** Number of members. Their IDs are 1 to n. */
   readonly members: number;
+  /** How long disk operations take. Default: 20 to 400 microseconds. */
   readonly diskSpeed?: DiskSpeed;
   /** Whether members may stop because of an error. By default, such a stop is reported as a violation. */
   readonly mayStop?: boolean;

@@ -44,18 +44,21 @@ export interface StoreOptions<Message, Rules> {
   readonly rules?: Partial<Rules>;
   /** Returns the member list with which a member starts. Called at each start. Default: the initial members. */
   readonly startedWith?: (member: number) => readonly number[];
+  /** The timeouts of the consensus protocol. If omitted, they are a tenth of those of a real member. */
   readonly timing?: Partial<Timing>;
   /**
    * A member creates a snapshot every `snapshotEntries` entries, and retains `trailingEntries` entries before the
    * snapshot.
    */
   readonly snapshotEntries?: number;
+  /** Number of entries before a snapshot that stay in the log. Default: 1,000. */
   readonly trailingEntries?: number;
   /**
    * The same two limits, measured in command bytes. Reaching either `snapshotEntries` or `snapshotBytes` triggers a
    * snapshot.
    */
   readonly snapshotBytes?: number;
+  /** Like `trailingEntries`, but in command bytes. The stricter limit applies. Default: 64 MiB. */
   readonly trailingBytes?: number;
   /** Size of a snapshot's chunks in bytes. With a low value, even a small state needs several chunks. */
   readonly snapshotChunkBytes?: number;
@@ -65,6 +68,7 @@ export interface StoreOptions<Message, Rules> {
   readonly durable?: boolean;
   /** Whether a member with damaged state repairs it from the leader. Default: the member stops. */
   readonly repairs?: boolean;
+  /** When a durable store writes its buffered changes to the disk. */
   readonly checkpoints?: CheckpointOptions;
   /** Maximum size of the changes that a durable store buffers in memory until its next checkpoint. */
   readonly maxOverlayBytes?: number;

@@ -77,7 +77,9 @@ export type MemberOutput<M extends Message> =
 
 /** Options of `participants`. */
 export interface ParticipantsOptions<M extends Message, State> {
+  /** The name of the protocol, and by default of its scenario in traces. */
   readonly name: string;
+  /** Number of members, from 1 to 31. Their IDs are 1 to n. */
   readonly members: number;
   /** All message types. Traces use them as labels. */
   readonly messages: readonly M['type'][];

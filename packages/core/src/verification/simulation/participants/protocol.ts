@@ -34,7 +34,11 @@ export interface ParticipantTypes {
   readonly status: ParticipantStatus;
 }
 
-/** Creates a protocol for `scenario` from participants: user-written members that exchange JSON messages. */
+/**
+ * Creates a protocol for `scenario` from participants: user-written members that exchange JSON messages.
+ *
+ * @param options The protocol's name, its members and message types, and its invariants.
+ */
 export function participants<M extends Message, State = unknown>(
   options: ParticipantsOptions<M, State>,
 ): Protocol<ParticipantTypes> {

@@ -141,9 +141,12 @@ export function consistent(): Check {
 }
 
 /**
- * Creates a custom check of the whole history at the end of a run. `states` are the members' final states, as
- * invariants see them: states[0] is member 1's state, or null if it is down. If the scenario has an `eventually`
- * condition, the check runs after the members have settled.
+ * Creates a custom check of the whole history at the end of a run. If the scenario has an `eventually` condition, the
+ * check runs after the members have settled.
+ *
+ * @param name The name under which a violation is reported.
+ * @param judge Returns the verdict. It receives a copy of the history, the name of the workload's model, and the
+ *   members' final states as invariants see them: `states[0]` is member 1's state, or null if it is down.
  */
 export function check<State = unknown>(
   name: string,

@@ -266,6 +266,8 @@ export class Scenario<Types extends ProtocolTypes> {
 /**
  * Creates a scenario for a protocol, with no clients, faults or checks yet. All of the protocol's built-in invariants
  * are checked unless `always` selects a subset.
+ *
+ * @param options The protocol (`replicas`), the number of clients, and the timing and fault budget of each run.
  */
 export function scenario<Types extends ProtocolTypes>(options: ScenarioOptions<Types>): Scenario<Types> {
   checkArgument(

@@ -12,6 +12,7 @@ import type { Check } from './check.ts';
 
 /** Options of `scenario`. */
 export interface ScenarioOptions<Types extends ProtocolTypes> {
+  /** The name in traces. Default: the protocol's name, or `scenario` if `replicas` is a function. */
   readonly name?: string;
   /**
    * The protocol, or a function that returns it for a seed. When a trace is replayed, the function also receives the

@@ -59,6 +59,13 @@ export function done(
 /**
  * Creates a workload that sends each operation unchanged, as a single request. Use it for protocols that accept
  * operations directly.
+ *
+ * @param name Identifies the workload in messages, such as those about a trace that does not fit.
+ * @param model The name of the model against which the history is checked, such as `register` or `queue`, or `none`.
+ * @param begin Returns a client's next operation as `{ f, key, value }`. Take random numbers from its argument, so that
+ *   a seed reproduces the run.
+ * @param isRead Whether an operation is read-only. An unanswered read counts as failed, not as unknown. Default:
+ *   whether `f` is `read`.
  */
 export function directWorkload(
   name: string,
