@@ -25,9 +25,11 @@ interface Reflection {
   readonly name: string;
   readonly children?: readonly Reflection[];
   readonly signatures?: readonly Reflection[];
+  readonly parameters?: readonly Reflection[];
   readonly extendedTypes?: readonly { readonly reflection?: Reflection }[];
   inheritedFrom?: object;
   comment?: Comment;
+  getFullName(): string;
   isDeprecated(): boolean;
 }
 
@@ -68,6 +70,8 @@ const RECEIVERS: Readonly<Record<string, string>> = {
   Replicated: 'counter',
   ReplicatedSqlite: 'db',
 };
+/** The types whose methods must describe their parameters, as the main functions must. */
+const MAIN_TYPES = ['Store', 'RemoteStore', 'Registers', 'Queue', 'Replicated', 'ReplicatedSqlite'];
 /** Types that users' signatures mention, but that only Polder's own code and tests use. */
 const PLUMBING = new Set(
   `Actor AsyncProtocol BreakerCore BrowserRecipe BugHooks BulkheadCore ByteReader ByteWriter CheckedCluster
@@ -120,6 +124,7 @@ export async function buildApiReference(
   const project = await application.convert();
   if (project === undefined) throw new Error('TypeDoc could not read the declarations. Run npm run build first.');
   removeInheritance(project);
+  checkParameters(project, entryPoints, listed);
   addExamples(typedoc, project, listed, manualUrl);
   const urls = new Map<string, string>();
   application.renderer.on('endRender', () => {
@@ -207,6 +212,33 @@ function removeInheritance(project: Project): void {
   );
   for (const reflection of undescribed) delete reflection.comment;
   for (const reflection of reflections) delete reflection.inheritedFrom;
+}
+
+/** Throws if a parameter of a main function, or of a method of `MAIN_TYPES`, has no description. */
+function checkParameters(
+  project: Project,
+  entryPoints: readonly EntryPoint[],
+  listed: ReadonlyMap<string, Reflection>,
+): void {
+  const mainFunctions = entryPoints
+    .flatMap(({ specifier, mainNames }) => mainNames.flatMap((name) => listed.get(`${specifier} ${name}`) ?? []))
+    .map((main) => main.children?.find(({ name }) => name === 'constructor') ?? main);
+  const declarations = project.children?.flatMap(({ children = [] }) => children) ?? [];
+  const methods = MAIN_TYPES.flatMap((typeName) => {
+    const members = declarations.filter(({ name }) => name === typeName).flatMap(({ children = [] }) => children);
+    if (members.length === 0) throw new Error(`The reference has no type ${typeName}. Correct MAIN_TYPES.`);
+    return members.filter(({ name }) => name !== 'constructor');
+  });
+  const undescribed = [...mainFunctions, ...methods].flatMap((callable) =>
+    (callable.signatures ?? [])
+      .flatMap(({ parameters = [] }) => parameters)
+      .filter(({ comment }) => (comment?.summary.length ?? 0) === 0)
+      .map(({ name }) => `${callable.getFullName()}: ${name}`),
+  );
+  if (undescribed.length > 0) {
+    const remedy = 'Add a @param tag for each, on every overload, and run npm run build.';
+    throw new Error(`These parameters have no description. ${remedy}\n${undescribed.join('\n')}`);
+  }
 }
 
 function addExamples(
