@@ -33,14 +33,15 @@ const SYMPTOMS: Readonly<Record<string, RegExp>> = {
 };
 
 const page = read('../../docs/reference/gallery.md');
+const readme = read('README.md');
 const ROW = /^\| \[`([\w-]+)`\]\(\S+\) \| `(\S+)` (\S+), \[(\S+)\]\(.* \| (found|\[missed\]\(#misses\)) \|$/gm;
-const rows = [...page.matchAll(ROW)].map(([, name = '', packageName, buggyVersion, fixedVersion, result]) => ({
+const rows = [...readme.matchAll(ROW)].map(([, name = '', packageName, buggyVersion, fixedVersion, result]) => ({
   name,
   versions: [`npm:${packageName}@${buggyVersion}`, `npm:${packageName}@${fixedVersion}`],
   isFound: result === 'found',
 }));
 
-test('docs/reference/gallery.md lists every bug with the versions that are installed', () => {
+test('the README lists every bug with the versions that are installed', () => {
   const { dependencies } = JSON.parse(read('package.json'));
   const installedVersions = Object.keys(BUGS).map((name) => ({
     name,

@@ -40,11 +40,9 @@ const FINDINGS: readonly (readonly [name: string, message: RegExp, excerptPatter
   ['../simulation/print-service', /already-expired lock/, /invokes|its result/],
 ];
 
-const page = readFileSync(join(import.meta.dirname, '../../docs/reference/gallery.md'), 'utf8');
+const page = readFileSync(README, 'utf8');
 /** The scenario name and seed count from each row of the "Nothing found" table. The sample is a tenth. */
-const PASSING_SCENARIOS = [
-  ...page.matchAll(/^\| .*\]\(\.\.\/\.\.\/examples\/gallery\/(\S+)\.mjs\).* \| (\d+) \|$/gm),
-].map(
+const PASSING_SCENARIOS = [...page.matchAll(/^\| .*\]\((\w\S+)\.mjs\).* \| (\d+) \|$/gm)].map(
   ([, name = '', seeds]) => [name, seedCount({ sample: Math.ceil(Number(seeds) / 10), full: Number(seeds) })] as const,
 );
 
@@ -107,8 +105,7 @@ describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in e
 
   test('the README shows the current seeds and failure reports', () => expect(readme).toMatchFileSnapshot(README));
 
-  test('docs/reference/gallery.md lists the packages in which no bug was found', () =>
-    expect(PASSING_SCENARIOS).not.toEqual([]));
+  test('the README lists the packages in which no bug was found', () => expect(PASSING_SCENARIOS).not.toEqual([]));
 
   test.each(PASSING_SCENARIOS)('%s violates no invariant in %i seeds', { timeout: 900_000 }, async (name, seeds) => {
     const report = await run(await loadScenario(name), { seeds });
