@@ -76,9 +76,9 @@ test('the Raft source files named in docs/start/read-raft.md exist', () => {
   expect(missing).toEqual([]);
 });
 
-test('docs/internals/testing.md lists the projects of vitest.config.ts', () => {
+test('test/README.md lists the projects of vitest.config.ts', () => {
   const projects = [...readRepoFile('vitest.config.ts').matchAll(/\bbothTiers\('(\w+)'/g)].map(([, name = '']) => name);
-  const [, table = ''] = readRepoFile('docs/internals/testing.md').split('| project |');
+  const [, table = ''] = readRepoFile('test/README.md').split('| project |');
   const listed = [...(table.split('\n\n')[0] ?? '').matchAll(/^\| `(\w+)` \|/gm)].map(([, name = '']) => name);
   expect(listed.toSorted()).toEqual(projects.toSorted());
 });
