@@ -61,7 +61,7 @@ function computeSpeed(slices: readonly Slice[]): Speed {
   };
 }
 
-/** Formats the Markdown table for docs/reference/benchmarks.md. Rates are per second of CPU time. */
+/** Formats the Markdown table for bench/README.md. Rates are per second of CPU time. */
 export function formatSimulator(report: readonly Measurement[]): string {
   const hasBaseline = report.some(({ speeds }) => speeds.length > 1);
   const rows = report.map(({ row, speeds, ratios }) => {

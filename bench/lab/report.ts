@@ -1,6 +1,6 @@
 import type { LabMetric, LabReport } from './lab.ts';
 
-/** Formats the Markdown table for docs/reference/benchmarks.md. */
+/** Formats the Markdown table for bench/README.md. */
 export function formatLabTable({ figures, longRunBytes, hourBytes }: LabReport): string {
   const rows = figures.map(({ what, value, unit, target }) => {
     const metCell = value <= target ? 'yes' : '**no**';

@@ -83,10 +83,10 @@ test('test/README.md lists the projects of vitest.config.ts', () => {
   expect(listed.toSorted()).toEqual(projects.toSorted());
 });
 
-test('docs/reference/benchmarks.md lists the benchmarks in bench/run.ts', () => {
+test('bench/README.md lists the benchmarks in bench/run.ts', () => {
   const [, parts = ''] = /const BENCHMARKS[^[]*\[([\s\S]*?)^\]\);/m.exec(readRepoFile('bench/run.ts')) ?? [];
   const benchmarkNames = [...parts.matchAll(/^ {2}\[\s*'([\w-]+)',/gm)].map(([, name = '']) => name);
-  const [, table = ''] = readRepoFile('docs/reference/benchmarks.md').split('| part | measures |');
+  const [, table = ''] = readRepoFile('bench/README.md').split('| part | measures |');
   const rows = (table.split('\n\n')[0] ?? '').split('\n').flatMap((row) => row.split('|')[1] ?? []);
   const listed = rows.flatMap((cell) => [...cell.matchAll(/`([\w-]+)`/g)].map(([, name = '']) => name));
   expect(listed.toSorted()).toEqual(benchmarkNames.toSorted());
