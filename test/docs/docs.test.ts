@@ -92,10 +92,11 @@ test('bench/README.md lists the benchmarks in bench/run.ts', () => {
   expect(listed.toSorted()).toEqual(benchmarkNames.toSorted());
 });
 
-test('each function or method that docs/internals/architecture.md names is defined in the file beside it', () => {
-  const steps = [
-    ...readRepoFile('docs/internals/architecture.md').matchAll(/`([\w.]+)`\s+\((\w+) `([\w/.-]+\.ts)`\)/g),
-  ];
+test('each function or method in a path through the code is defined in the file beside it', () => {
+  const specs = ['core/src/kv', 'core/src/registers', 'client/src/queue', 'server/src/sqlite'];
+  const steps = ['docs/internals/architecture.md', ...specs.map((folder) => `packages/${folder}/SPEC.md`)].flatMap(
+    (path) => [...readRepoFile(path).matchAll(/`([\w.]+)`\s+\((\w+) `([\w/.-]+\.ts)`\)/g)],
+  );
   const missing = steps.filter(([, path = '', folder, file]) => {
     const source = readRepoFile(`packages/${folder}/src/${file}`);
     const [name, method] = path.split('.');
