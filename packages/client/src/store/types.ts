@@ -820,7 +820,7 @@ export interface RemoteStore extends Store {
   /**
    * Queries every known member. A member that fails is reported in the result, and never causes a rejection.
    *
-   * @param options Has no effect: the requests have their own time limit, and cannot be aborted.
+   * @param options An abort signal, and the time after which a member that has not answered is reported as failed.
    */
   status(options?: RequestOptions): Promise<readonly MemberStatus[]>;
 }

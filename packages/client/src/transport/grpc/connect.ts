@@ -64,7 +64,7 @@ export async function connectBasicStore(
   const cluster: Pick<RemoteStore, 'members' | 'status' | 'registers'> = {
     members: (requestOptions) => listMembers(transport.sender, requestOptions),
     registers,
-    status: () => fetchMemberStatuses(requestConnections),
+    status: (requestOptions) => fetchMemberStatuses(requestConnections, requestOptions),
   };
   return Object.assign(new TransportStore(transport, prefix), cluster);
 }

@@ -123,20 +123,14 @@ export class Failover {
     void this.#reconnect();
   }
 
-  /** Calls `query` for each member, on a dedicated connection. */
-  async queryEachMember<T>(query: (connection: MemberConnection) => Promise<T>): Promise<Map<string, T | ClientError>> {
-    const results = this.#options.endpoints
-      .inDialOrder()
-      .map(async (endpoint): Promise<readonly [string, T | ClientError]> => {
-        try {
-          const connection = await this.#open(endpoint);
-          const result = await query(connection).finally(() => connection.close());
-          return [endpoint.address, result];
-        } catch (error) {
-          return [endpoint.address, toConnectError(error)];
-        }
-      });
-    return new Map(await Promise.all(results));
+  /** Calls `query` for each member, on a dedicated connection. Returns the outcomes by address, and none rejects. */
+  queryEachMember<T>(query: (connection: MemberConnection) => Promise<T>): [string, Promise<T | ClientError>][] {
+    return this.#options.endpoints.inDialOrder().map((endpoint) => [
+      endpoint.address,
+      this.#open(endpoint)
+        .then((connection) => query(connection).finally(() => connection.close()))
+        .catch(toConnectError),
+    ]);
   }
 
   close(): void {

@@ -1,5 +1,6 @@
 /** Lists the members of a cluster, and queries their status. */
 
+import { once } from 'node:events';
 import {
   MemberListRequest,
   MemberListResponse,
@@ -7,10 +8,13 @@ import {
   StatusResponse,
 } from '../../generated/etcdserverpb/rpc.ts';
 import type { ClusterMember, MemberStatus, RequestOptions } from '../../store/types.ts';
+import { toTimeoutMs } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
+import { LinkedController } from '../../support/linked-controller.ts';
 import { checkOptions } from '../../support/options.ts';
 import type { RequestSender } from '../remote/calls.ts';
 import type { Failover } from './failover.ts';
+import type { MemberConnection } from './member-connection.ts';
 
 const STATUS_TIMEOUT_MS = 2_000;
 
@@ -26,25 +30,48 @@ export async function listMembers(
   });
 }
 
-export async function fetchMemberStatuses(failover: Failover): Promise<readonly MemberStatus[]> {
-  const request = StatusRequest.encode({}).finish();
-  const responses = await failover.queryEachMember(async (connection) => {
-    const limits = { timeoutMs: STATUS_TIMEOUT_MS };
-    return StatusResponse.decode(await connection.call('/etcdserverpb.Maintenance/Status', request, limits, true));
-  });
-  return [...responses].map(([endpoint, response]): MemberStatus => {
-    if (response instanceof ClientError) return { endpoint, problem: response.message };
-    const { header, version, leader, dbSize, isLearner } = response;
-    const id = header?.memberId ?? 0n;
-    const isLeader = leader !== 0n && id === leader;
-    return {
-      endpoint,
-      id,
-      version,
-      isLeader,
-      isLearner,
-      storedBytes: Number(dbSize),
-      revision: Number(header?.revision),
-    };
-  });
+export async function fetchMemberStatuses(
+  failover: Failover,
+  options: RequestOptions = {},
+): Promise<readonly MemberStatus[]> {
+  checkOptions('status', options, ['signal', 'timeout']);
+  const { timeout, signal } = options;
+  const timeoutMs = timeout === undefined ? undefined : toTimeoutMs(timeout, 'The option timeout');
+  const deadline = new LinkedController(signal);
+  const timer = timeoutMs === undefined ? undefined : setTimeout(() => deadline.abort(), timeoutMs);
+  try {
+    const request = StatusRequest.encode({}).finish();
+    const limits = { timeoutMs: timeoutMs ?? STATUS_TIMEOUT_MS, signal: deadline.signal };
+    const query = async (connection: MemberConnection) =>
+      StatusResponse.decode(await connection.call('/etcdserverpb.Maintenance/Status', request, limits, true));
+    // A connection attempt cannot be aborted, but it has a time limit of its own.
+    const ended = once(deadline.signal, 'abort').then(
+      () => new ClientError('Timeout', 'notApplied', `it did not answer within ${timeoutMs} ms`),
+    );
+    const outcomes = deadline.signal.aborted ? [] : failover.queryEachMember(query);
+    const statuses = await Promise.all(
+      outcomes.map(async ([endpoint, outcome]) => toStatus(endpoint, await Promise.race([ended, outcome]))),
+    );
+    if (signal?.aborted !== true) return statuses;
+    throw new ClientError('Aborted', 'notApplied', 'The request was aborted.', { cause: signal.reason });
+  } finally {
+    clearTimeout(timer);
+    deadline.release();
+  }
+}
+
+function toStatus(endpoint: string, response: StatusResponse | ClientError): MemberStatus {
+  if (response instanceof ClientError) return { endpoint, problem: response.message };
+  const { header, version, leader, dbSize, isLearner } = response;
+  const id = header?.memberId ?? 0n;
+  const isLeader = leader !== 0n && id === leader;
+  return {
+    endpoint,
+    id,
+    version,
+    isLeader,
+    isLearner,
+    storedBytes: Number(dbSize),
+    revision: Number(header?.revision),
+  };
 }

@@ -141,6 +141,26 @@ it('sends no password to an advertised address that belongs to another cluster',
   server = await ScriptedServer.start();
 });
 
+it('status reports a silent member at its timeout, and ends when its signal aborts', async () => {
+  const silentServer = createServer((socket) => void socket.on('error', () => undefined).resume());
+  await once(silentServer.listen(0, '127.0.0.1'), 'listening');
+  const silentAddress = `127.0.0.1:${(silentServer.address() as AddressInfo).port}`;
+  const client = await connectBasicStore([server.address, silentAddress], LONG_TIMEOUT, systemClock);
+  onTestFinished(async () => {
+    await client.close();
+    silentServer.close();
+  });
+  expect(await client.status({ timeout: 50 })).toContainEqual({
+    endpoint: silentAddress,
+    problem: 'it did not answer within 50 ms',
+  });
+  const controller = new AbortController();
+  const status = client.status({ signal: controller.signal });
+  controller.abort();
+  await expect(status).rejects.toMatchObject({ code: 'Aborted' });
+  await expect(client.status({ signal: controller.signal })).rejects.toMatchObject({ code: 'Aborted' });
+});
+
 it('replaces an idle connection that was silently dropped, before any write uses that connection', async () => {
   const proxy = await FaultyProxy.start(Number(server.address.split(':')[1]));
   const events: string[] = [];
