@@ -3,6 +3,7 @@ import { cpSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { withoutCodeBlocks } from '@polder/test-support/markdown';
+import { RELEASES } from '@polder/test-support/releases';
 import { readRepoFile, root } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
@@ -40,6 +41,11 @@ test('packages, internal dependencies, the lock file and the changelog agree on 
   expect([
     ...new Set([...packages.map((each) => each.version), ...lockedVersions, ...dependencyVersions, changelogVersion]),
   ]).toEqual([version]);
+});
+
+test('CONTRIBUTING.md lists the releases that the tests use', () => {
+  const rows = readRepoFile('CONTRIBUTING.md').matchAll(/^\| ([^|]+) \| `([0-9a-f]+)` \|/gm);
+  expect([...rows].map(([, version, commit]) => ({ version, commit }))).toEqual(RELEASES);
 });
 
 test("the deployment examples use this version's image, and pull it only if it is missing", () => {

@@ -3,9 +3,10 @@
  * commands from the docs. The cluster starts on the first release, which is built in `versions/8eb0bdf`.
  */
 import { KvStateMachine } from '@polder/core';
+import { FIRST_RELEASE } from '@polder/test-support/releases';
 import { readDocSteps, type Shell, startHosts } from './hosts.test-support.ts';
 
-const RELEASED_COMMIT = '8eb0bdf';
+const RELEASED_COMMIT = FIRST_RELEASE.commit;
 const LATEST_STATE_MACHINE_VERSION = new KvStateMachine().rules.supported;
 const LOGIN = '--user root --password-file /etc/polder/root-password';
 const LOAD_COMMAND = `node ${new URL('year-load.fixture.ts', import.meta.url).pathname}`;

@@ -1,0 +1,51 @@
+/** The releases that must keep working, and how to build one from the git history. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { root } from './tree.ts';
+
+/** Oldest first. A test compares this list with the table in CONTRIBUTING.md. */
+export const RELEASES = [
+  { version: '0.1.0', commit: '8eb0bdf' },
+  { version: '0.1.0, with the queue', commit: '5e5c253c' },
+  { version: '0.2.0', commit: 'ed9b8186' },
+  { version: '0.3.0', commit: '339e4d83' },
+  { version: '0.4.0', commit: 'e7477640' },
+] as const;
+
+export type Release = (typeof RELEASES)[number];
+export type ReleaseCommit = Release['commit'];
+
+export const FIRST_RELEASE = RELEASES[0];
+export const LATEST_RELEASE = RELEASES.at(-1) as Release;
+
+const BUILD_TIMEOUT_MS = 900_000;
+
+/** Whether the git history has the release. A shallow clone does not. */
+export function isInHistory({ commit }: Release): boolean {
+  return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: root }).status === 0;
+}
+
+/** Builds a release in `directory`. It borrows the dependencies of this checkout, so it needs no network. */
+export function buildRelease({ commit }: Release, directory: string): void {
+  mkdirSync(directory, { recursive: true });
+  const sources = execFileSync('git', ['archive', commit], { cwd: root, maxBuffer: Infinity });
+  execFileSync('tar', ['-xf', '-'], { cwd: directory, input: sources });
+  linkDependencies(directory);
+  const env = { ...process.env, PATH: `${join(directory, 'node_modules/.bin')}${delimiter}${process.env['PATH']}` };
+  execFileSync('npm', ['run', 'build'], { cwd: directory, env, stdio: 'pipe', timeout: BUILD_TIMEOUT_MS });
+}
+
+function linkDependencies(directory: string): void {
+  for (const folder of ['node_modules', 'node_modules/.bin', 'node_modules/@polder']) {
+    mkdirSync(join(directory, folder));
+    for (const name of readdirSync(join(root, folder))) {
+      // Dot folders hold caches. A shared one would let the release's build overwrite this checkout's build stamp.
+      if (name.startsWith('.') || name === '@polder') continue;
+      const original = join(root, folder, name);
+      // npm links workspaces by relative path, so a copy of such a link leads to the release's own package.
+      const isWorkspace = name === 'polder' || folder.endsWith('@polder');
+      symlinkSync(isWorkspace ? readlinkSync(original) : original, join(directory, folder, name));
+    }
+  }
+}
