@@ -1,0 +1,42 @@
+import { join } from 'node:path';
+import { restoreSqlite } from '@polder/server/sqlite';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { casesOf, readExpected, unpackPart } from '@polder/test-support/release-archives';
+import { expect, test } from 'vitest';
+import { NAMES, readRows, SQLITE_CLUSTER, startSqlite } from './embedded-clusters.ts';
+import type { ExpectedSqlite } from './expected.ts';
+import { PATIENT } from './members.ts';
+
+async function expectDatabase(directory: string, { migrations, rows, insert, nextId }: ExpectedSqlite): Promise<void> {
+  expect(rows).not.toEqual({});
+  {
+    await using members = await startSqlite(directory);
+    // A migration that ran a second time would fail or change the rows.
+    for (const migration of migrations) await members[0].migrate(migration, PATIENT);
+    for (const db of members) {
+      for (const [query, expected] of Object.entries(rows))
+        expect(await readRows(db, query), `${query} at ${db.name}`).toEqual(expected);
+    }
+    await members[0].execute(insert, [], PATIENT);
+  }
+  await using restarted = await startSqlite(directory);
+  for (const db of restarted) {
+    expect(await readRows(db, 'select max(id) from orders'), db.name).toEqual([`[${nextId}]`]);
+    expect(await readRows(db, 'select * from pragma_integrity_check'), db.name).toEqual(['["ok"]']);
+  }
+}
+
+test.concurrent.each(casesOf('sqlite', 'sqlite-killed'))(
+  'the database $part of $commit keeps its rows and migrations, and accepts writes',
+  ({ commit, part }) => expectDatabase(unpackPart(commit, part), readExpected(commit, part)),
+);
+
+test.concurrent.each(casesOf('sqlite.backup'))(
+  'a backup of $commit restores the rows and migrations into a new cluster',
+  async ({ commit, part }) => {
+    const directory = temporaryDirectory();
+    const options = { file: unpackPart(commit, part), cluster: SQLITE_CLUSTER };
+    for (const name of NAMES) await restoreSqlite({ ...options, name, dataDirectory: join(directory, name) });
+    await expectDatabase(directory, readExpected(commit, part));
+  },
+);
