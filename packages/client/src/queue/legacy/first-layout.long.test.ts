@@ -1,10 +1,19 @@
+import { readExpected } from '@polder/test-support/release-archives';
 import { afterEach, expect, test } from 'vitest';
 import { withRecipes } from '../../recipes/index.ts';
 import { bytes } from '../../store/operations.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
-import { FIRST_LAYOUT } from './first-layout.fixture.ts';
+
+/**
+ * The keys of a queue, with their values and lease TTLs in seconds (0 for no lease). The queue has jobs in each state:
+ * ready, delayed, awaiting a retry, dead-lettered and running.
+ */
+const FIRST_LAYOUT = readExpected<{ entries: [key: string, value: string, ttlSeconds: number][] }>(
+  '5e5c253c',
+  'first-queue-layout',
+);
 
 const SECOND = 1_000;
 const DAY = 86_400 * SECOND;
@@ -21,7 +30,7 @@ function startLegacyServer(): { readonly server: VirtualServer; readonly claimLe
   clock = new VirtualClock();
   const server = new VirtualServer(clock);
   let [lease, claimLease] = [0n, 0n];
-  for (const [key, value, ttlSeconds] of FIRST_LAYOUT) {
+  for (const [key, value, ttlSeconds] of FIRST_LAYOUT.entries) {
     if (ttlSeconds > 0) server.execute({ type: 'leaseGrant', id: ++lease, ttlSeconds });
     if (key.endsWith('/claim')) claimLease = lease;
     server.execute({ type: 'put', key: bytes(key), value: bytes(value), lease: ttlSeconds > 0 ? lease : 0n });

@@ -2,13 +2,22 @@
  * Tests queues that still hold jobs in storage layout 2 ("legacy" jobs). In that layout, `lines/` holds the backlog of
  * each group (the jobs that share a key), and `taken/` holds the workers' claims. The current layout is under `.v3/`.
  */
+import { readExpected } from '@polder/test-support/release-archives';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { withRecipes } from '../../recipes/index.ts';
 import type { Job, Queue, Store } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
-import { SECOND_LAYOUT, SECOND_LAYOUT_CAPTURED_AT_MS } from './second-layout.fixture.ts';
+
+/**
+ * The store entries of a queue, and when they were read. The queue has waiting jobs with and without group keys and
+ * priorities, as well as delayed, retrying and failed jobs. One job was running when its worker died.
+ */
+const SECOND_LAYOUT = readExpected<{ entries: [key: string, value: string][]; capturedAtMs: number }>(
+  'ed9b8186',
+  'second-queue-layout',
+);
 
 const SECOND = 1_000;
 const HOUR = 3_600 * SECOND;
@@ -33,10 +42,10 @@ async function listKeysUnder(subPrefix: string): Promise<string[]> {
 beforeEach(async () => {
   clock = new VirtualClock();
   server = new VirtualServer(clock);
-  skewMs = SECOND_LAYOUT_CAPTURED_AT_MS - clock.wallMs();
+  skewMs = SECOND_LAYOUT.capturedAtMs - clock.wallMs();
   store = connect();
   queue = store.queue('mail');
-  for (const [key, value] of SECOND_LAYOUT) await store.put(key, value);
+  for (const [key, value] of SECOND_LAYOUT.entries) await store.put(key, value);
 });
 afterEach(() => clock.stop());
 

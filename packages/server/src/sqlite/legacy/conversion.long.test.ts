@@ -4,11 +4,10 @@
  * in the members' consensus logs. In the cluster `stopped`, the members halted while updating a `collate nocase`
  * primary key.
  */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
-import { gunzipSync } from 'node:zlib';
-import { temporaryDirectory } from '@polder/test-support/directories';
+import { unpackPart } from '@polder/test-support/release-archives';
 import { expect, it } from 'vitest';
 import { NAMES, queryColumn, SHORT_LOG, SqliteCluster } from '../cluster.test-support.ts';
 import { type ReplicatedSqlite, restoreSqlite } from '../index.ts';
@@ -23,15 +22,7 @@ create trigger noted after insert on notes begin insert into search (rowid, text
 const SELECT_NOTES = 'select text from notes order by id';
 
 function unpackFixture(name: string): string {
-  const directory = temporaryDirectory();
-  const files = JSON.parse(
-    gunzipSync(readFileSync(join(import.meta.dirname, 'changesets.fixture.json.gz'))).toString(),
-  );
-  for (const [path, base64] of Object.entries(files as Record<string, string>)) {
-    mkdirSync(dirname(join(directory, path)), { recursive: true });
-    writeFileSync(join(directory, path), base64, 'base64');
-  }
-  return join(directory, name);
+  return join(unpackPart('ed9b8186', 'sqlite-changesets'), name);
 }
 
 async function expectWritesWork(db: ReplicatedSqlite, nextId: number): Promise<void> {

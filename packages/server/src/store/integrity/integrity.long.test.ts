@@ -1,8 +1,8 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { gunzipSync } from 'node:zlib';
 import { text } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { unpackPart } from '@polder/test-support/release-archives';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { LocalNetwork, type Member, type MemberOptions, startMember } from '../../index.ts';
 
@@ -85,11 +85,7 @@ describe('a cluster from a release without checksums', () => {
    * revisions.
    */
   beforeEach(() => {
-    const archive = readFileSync(join(import.meta.dirname, 'rules-3-cluster.fixture.json.gz'));
-    for (const [path, base64] of Object.entries(JSON.parse(gunzipSync(archive).toString()) as Record<string, string>)) {
-      mkdirSync(join(directory, path, '..'), { recursive: true });
-      writeFileSync(join(directory, path), base64, 'base64');
-    }
+    directory = unpackPart('ed9b8186', 'store-without-checksums');
   });
 
   test('checksums are added in the background, and the data is kept (I4)', async () => {
