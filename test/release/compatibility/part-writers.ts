@@ -1,0 +1,201 @@
+/** Writes each part of a new archive, and returns its `expected.json`. A writer may also save `DIRECTORY.backup`. */
+import { execFile } from 'node:child_process';
+import { appendFileSync, existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { type AddOptions, connect } from '@polder/client';
+import type { Member } from '@polder/server';
+import { waitFor } from '@polder/test-support/waiting';
+import { createCommand, type MachineName, readRows, startMachine, startSqlite } from './embedded-clusters.ts';
+import {
+  type ExpectedMachine,
+  type ExpectedQueues,
+  type ExpectedRegisters,
+  type ExpectedSqlite,
+  type ExpectedStore,
+  encodeState,
+  type StoreSetup,
+} from './expected.ts';
+import { PATIENT } from './members.ts';
+import { connectToEtcdApi, mapToRecord, readStore, startStore } from './store-cluster.ts';
+
+const ONE = ['m1'];
+const THREE = ['m1', 'm2', 'm3'];
+const DECADES_SECONDS = 1_000_000_000;
+const DECADES = `${DECADES_SECONDS}s` as const;
+const LOGIN = { name: 'root', password: 'not a secret' };
+const REGISTERS = { buckets: [{ prefix: 'carts/', admits: 'siblings' }] } as const;
+/** The log keeps so few entries that the rest of the store can only come from its file. */
+const SHORT_LOG = { sizes: { snapshotEntries: 5, trailingEntries: 1 } };
+/** The release's command, because `write-part.ts` redirects the package. */
+const POLDER = fileURLToPath(new URL('../../cli/bin/polder.js', import.meta.resolve('@polder/server')));
+
+async function saveBackup({ clientUrl }: Member, directory: string, login?: StoreSetup['login']): Promise<void> {
+  const { host } = new URL(`${clientUrl}`);
+  const args = [POLDER, 'snapshot', 'save', `${directory}.backup`, '--endpoints', host, '--member', host];
+  await promisify(execFile)(process.execPath, login ? [...args, '--user', `${login.name}:${login.password}`] : args);
+}
+
+async function writeStore(directory: string, setup: StoreSetup, valueBytes = 10): Promise<ExpectedStore> {
+  await using members = await startStore(directory, setup, SHORT_LOG);
+  const [member] = members;
+  const call = await connectToEtcdApi(member);
+  await call('lease/grant', { ID: '7', TTL: DECADES_SECONDS });
+  await call('kv/put', { key: btoa('leased'), lease: '7' });
+  for (let count = 1; count <= 30; count++)
+    await member.put(`key ${count % 7}`, Buffer.alloc(count * valueBytes, count));
+  await member.put('k'.repeat(3_000), 'a long key');
+  await call('kv/deleterange', { key: btoa('key 3') });
+  await call('kv/compaction', { revision: '20' });
+  if (setup.login) {
+    await call('auth/user/add', setup.login);
+    for (const name of ['root', 'reader']) await call('auth/role/add', { name });
+    await call('auth/role/grant', { name: 'reader', perm: { permType: 'READ', key: btoa('leased') } });
+    await call('auth/user/grant', { user: 'root', role: 'root' });
+    await call('auth/enable');
+  }
+  await saveBackup(member, directory, setup.login);
+  const store = await readStore(await connectToEtcdApi(member, setup.login), ['10', '20', '30']);
+  return { ...setup, store, alarms: [] };
+}
+
+/** m3 stops early, so it still has the values that the others delete or let expire. */
+async function writeRegisters(
+  directory: string,
+  setup: StoreSetup,
+  hasCheckpoint: boolean,
+): Promise<ExpectedRegisters> {
+  await using members = await startStore(directory, setup);
+  const [{ registers }] = members;
+  // A member rejects `ttl` until it has learned that all others support it.
+  for (const member of members)
+    await waitFor('support for ttl', () => member.registers.write('probe', '', { ttl: '1s' }).catch(() => null));
+  const session = { ...PATIENT, level: 'causal' as const, token: new Uint8Array() as Uint8Array };
+  const track = async (write: Promise<{ readonly token: Uint8Array | null }>) => {
+    session.token = (await write).token ?? session.token;
+  };
+  for (const key of ['kept', 'deleted', 'expired']) await track(registers.write(key, 'old', session));
+  for (const value of ['bread', 'milk']) await track(registers.writeSibling('carts/ann', value, session));
+  for (const member of members) await member.registers.read('kept', session);
+  await members[2]?.close();
+  await track(registers.delete('deleted', session));
+  await track(registers.write('lasting', 'new', { ...session, ttl: DECADES }));
+  // A checkpoint replaces the first segment of the log.
+  while (hasCheckpoint && existsSync(join(directory, 'm1/registers/log-1.wal')))
+    await track(registers.write('filler', Buffer.alloc(256 * 1024), { ...session, copies: 2 }));
+  await track(registers.delete('filler', session));
+  await track(registers.write('expired', 'new', { ...session, ttl: '1s' }));
+  await waitFor('a register to expire', async () => (await registers.read('expired')).value === null);
+  if (hasCheckpoint) await saveBackup(members[0], directory);
+  const values = { kept: btoa('old'), lasting: btoa('new'), deleted: null, expired: null };
+  const token = Buffer.from(session.token).toString('base64');
+  return { ...setup, values, siblings: { 'carts/ann': ['bread', 'milk'] }, token };
+}
+
+async function writeRaft(directory: string): Promise<ExpectedStore & ExpectedRegisters> {
+  const setup = { options: { cluster: 'raft', registers: REGISTERS }, names: THREE };
+  const registers = await writeRegisters(directory, setup, false);
+  return { ...registers, ...(await writeStore(directory, { ...setup, login: LOGIN })) };
+}
+
+/** Damages the tail of m1's log, and lets m1 recover without peers that could clear the mark. */
+async function writeSuspectLog(directory: string): Promise<ExpectedStore> {
+  const expected = await writeStore(directory, { options: { cluster: 'suspect' }, names: THREE });
+  appendFileSync(join(directory, 'm1/log-1.wal'), Buffer.alloc(512, 0xa5));
+  await using _alone = await startStore(directory, expected, { only: ONE });
+  await waitFor('the mark', () => existsSync(join(directory, 'm1/damaged-log-tail')));
+  return expected;
+}
+
+/** Leaves the member and a worker running, so that the worker dies in the middle of a job. */
+async function writeQueues(directory: string): Promise<ExpectedQueues> {
+  const setup = { options: { cluster: 'queues' }, names: ONE };
+  const [{ clientUrl }] = await startStore(directory, setup);
+  const queue = (await connect([`${clientUrl}`], { prefix: 'shop/', timeout: '60s' })).queue('mail');
+  const add = async (id: string, options?: AddOptions) => {
+    await queue.add({ id }, { ...options, id });
+    return { id, value: JSON.stringify({ id }) };
+  };
+  const failed = [{ ...(await add('failed')), error: 'no such address' }];
+  const ready = [{ ...(await add('ann 1', { key: 'ann' })), attempt: 2 }];
+  const running = Promise.withResolvers<void>();
+  const handler = ({ id }: { id: string }) => {
+    // The queue stores the stack, which must not name the paths of this machine.
+    if (id === 'failed') throw Object.assign(new Error('no such address'), { stack: '' });
+    running.resolve();
+    return new Promise(() => undefined);
+  };
+  void queue.work(handler, { concurrency: 1, retry: () => null });
+  await running.promise;
+  await waitFor('the failed job', async () => (await queue.failed()).length === 1);
+  await queue.pause();
+  for (const number of [2, 3]) {
+    ready.push({ ...(await add(`ann ${number}`, { key: 'ann' })), attempt: 1 });
+    for (const priority of ['low', 'normal', 'high'] as const)
+      ready.push({ ...(await add(`${priority} ${number}`, { priority })), attempt: 1 });
+  }
+  const delayed = [await add('delayed', { after: DECADES })];
+  const byPriority = ['high 2', 'high 3', 'normal 2', 'normal 3', 'low 2', 'low 3'];
+  const mail = { isPaused: true, ready, delayed, failed, sequences: [['ann 1', 'ann 2', 'ann 3'], byPriority] };
+  return { ...setup, prefix: 'shop/', queues: { mail } };
+}
+
+/** Leaves a snapshot and later commands. With `isKilled`, it leaves the members running. */
+async function writeMachine(directory: string, machine: MachineName, isKilled = false): Promise<ExpectedMachine> {
+  const kept = { numbers: [Number.NaN, -Infinity], pattern: /a+/g, bytes: new BigInt64Array([-1n]), cycle: {} };
+  kept.cycle = kept;
+  const members = await startMachine(machine, directory, kept);
+  for (let number = 1; number <= 30; number++) {
+    await members[0].propose(createCommand(machine, number), PATIENT);
+    if (number === 25) await Promise.all(members.map((member) => member.snapshot(PATIENT)));
+  }
+  const state = await members[0].read(encodeState, PATIENT);
+  if (isKilled) return { state };
+  await members[0].backup(`${directory}.backup`, PATIENT);
+  await members[Symbol.asyncDispose]();
+  return { state };
+}
+
+async function writeSqlite(directory: string, isKilled = false): Promise<ExpectedSqlite> {
+  const members = await startSqlite(directory);
+  const [db] = members;
+  const migrations = [
+    `create table orders (id integer primary key autoincrement, note text, cents integer, receipt blob);
+    create virtual table notes using fts5(note, content = 'orders', content_rowid = 'id');
+    create trigger indexed after insert on orders begin insert into notes (rowid, note) values (new.id, new.note); end;`,
+    'update orders set cents = cents + 1',
+  ];
+  const insert = "insert into orders (note, cents, receipt) values ('tulips', 250, randomblob(8))";
+  for (const migration of migrations) {
+    await db.migrate(migration, PATIENT);
+    await Promise.all(members.map((member) => member.snapshot(PATIENT)));
+    for (let count = 0; count < 10; count++) await db.execute(insert, [], PATIENT);
+  }
+  const queries = ['select id, note, cents, hex(receipt) from orders', "select rowid from notes('tulips')"];
+  const rows = await mapToRecord(queries, (query) => readRows(db, query));
+  // Members commit their files for a read, so after a kill this last write is only in their logs.
+  await db.execute("update sqlite_sequence set seq = 99 where name = 'orders'", [], PATIENT);
+  if (!isKilled) {
+    await db.backup(`${directory}.backup`, PATIENT);
+    await members[Symbol.asyncDispose]();
+  }
+  return { migrations, rows, insert, nextId: 100 };
+}
+
+export const PART_WRITERS: Readonly<Record<string, (directory: string) => Promise<object>>> = {
+  raft: writeRaft,
+  paxos: (directory) => writeStore(directory, { options: { cluster: 'paxos', consensus: 'paxos' }, names: THREE }),
+  memory: (directory) => writeStore(directory, { options: { cluster: 'memory', storage: 'memory' }, names: ONE }),
+  'large-values': (directory) => writeStore(directory, { options: { cluster: 'large' }, names: ONE }, 2_000),
+  'suspect-log': writeSuspectLog,
+  registers: (directory) =>
+    writeRegisters(directory, { options: { cluster: 'registers', registers: REGISTERS }, names: THREE }, true),
+  queues: writeQueues,
+  ledger: (directory) => writeMachine(directory, 'ledger'),
+  journal: (directory) => writeMachine(directory, 'journal'),
+  'journal-killed': (directory) => writeMachine(directory, 'journal', true),
+  inventory: (directory) => writeMachine(directory, 'inventory'),
+  sqlite: (directory) => writeSqlite(directory),
+  'sqlite-killed': (directory) => writeSqlite(directory, true),
+};
