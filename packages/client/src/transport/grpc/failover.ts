@@ -16,7 +16,9 @@ const DIAL_STAGGER_MS = 250;
  * How often the member list is refreshed. If all known members are replaced within this time, the client can no longer
  * reach the cluster.
  */
-const DISCOVERY_INTERVAL_MS = 60_000;
+const DISCOVERY_INTERVAL_MS = 10_000;
+/** A cluster of one or two members is likely to grow, and may then lose the only member that this client knows. */
+const SMALL_CLUSTER_DISCOVERY_INTERVAL_MS = 1_000;
 const DISCOVERY_TIMEOUT_MS = 2_000;
 
 const CODES_BY_RELEVANCE: readonly ErrorCode[] = ['Unauthenticated', 'NoLeader', 'NotTrusted'];
@@ -280,10 +282,10 @@ export class Failover {
     const { endpoints, clock, isStatic } = this.#options;
     while (this.#current === connection) {
       if (isStatic !== true) endpoints.setDiscovered(connection.addresses, connection.clusterId);
-      await clock.sleep(DISCOVERY_INTERVAL_MS, this.#closeController.signal, true);
-      await connection
-        .refreshMembers(DISCOVERY_TIMEOUT_MS)
-        .catch((error: Error) => this.failOver(connection, error.message));
+      const isSmall = [1, 2].includes(connection.addresses.length);
+      const intervalMs = isSmall ? SMALL_CLUSTER_DISCOVERY_INTERVAL_MS : DISCOVERY_INTERVAL_MS;
+      await clock.sleep(intervalMs, this.#closeController.signal, true);
+      await connection.probe(DISCOVERY_TIMEOUT_MS).catch((error: Error) => this.failOver(connection, error.message));
     }
   }
 

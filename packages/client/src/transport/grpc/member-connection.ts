@@ -251,16 +251,17 @@ export class MemberConnection {
    * Resolves with the reason why the member is unhealthy, or null if it is healthy. Concurrent callers share one probe.
    */
   #checkHealth(): Promise<string | null> {
-    this.#healthCheck ??= this.#probe().finally(() => {
+    this.#healthCheck ??= this.probe(PROBE_AFTER_MS).finally(() => {
       this.#healthCheck = null;
     });
     return this.#healthCheck;
   }
 
-  async #probe(): Promise<string | null> {
+  /** Refreshes the member list. If the member is unhealthy, calls `onUnhealthy` and resolves with the reason. */
+  async probe(minTimeoutMs: number): Promise<string | null> {
     const bytesBeforeProbe = this.#grpc.bytesReceived;
     try {
-      await this.refreshMembers(Math.max(PROBE_AFTER_MS, this.responseTimeoutMs));
+      await this.refreshMembers(Math.max(minTimeoutMs, this.responseTimeoutMs));
       return null;
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
