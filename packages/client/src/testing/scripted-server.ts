@@ -41,6 +41,8 @@ export class ScriptedServer {
   memberListResponseCount = 0;
   /** Number of upcoming member list requests that fail with "no leader", as during an election. */
   remainingNoLeaderErrors = 0;
+  /** The error with which every read fails, if any. */
+  readError: GrpcError | null = null;
   /** The error with which every put and transaction fails. */
   writeError = new GrpcError(GrpcCode.unimplemented, 'The script has no writes.');
   /** Number of puts and transactions received. */
@@ -88,7 +90,7 @@ export class ScriptedServer {
           return call.end(new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader'));
         return call.reply(this.#handleMemberList());
       case '/etcdserverpb.KV/Range':
-        return call.reply(this.#handleRange());
+        return this.readError === null ? call.reply(this.#handleRange()) : call.end(this.readError);
       case '/etcdserverpb.KV/Put':
       case '/etcdserverpb.KV/Txn':
         this.writeCount++;

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { freePort } from '@polder/test-support/ports';
 import { FaultyProxy } from '@polder/test-support/proxy';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { Event_EventType as EventType } from '../../generated/mvccpb/kv.ts';
@@ -122,6 +123,24 @@ it('discovers the addresses of new members while connected', async () => {
   await successor.close();
 });
 
+it('a client of one member learns of a second within a second, and of later members within ten', async () => {
+  const sleeps: { ms: number; wake: () => void }[] = [];
+  const clock: Clock = {
+    ...systemClock,
+    sleep: (ms, ...more) =>
+      ms < 1_000 ? systemClock.sleep(ms, ...more) : new Promise((wake) => void sleeps.push({ ms, wake })),
+  };
+  const [first, second] = [await ScriptedServer.start(), server];
+  first.addresses = [`http://${first.address}`];
+  const client = await connectBasicStore([first.address], LONG_TIMEOUT, clock);
+  onTestFinished(() => client.close());
+  first.addresses = [...first.addresses, `http://${second.address}`, `http://127.0.0.1:${await freePort()}`];
+  sleeps[0]?.wake();
+  await expect.poll(() => sleeps.map(({ ms }) => ms)).toEqual([1_000, 10_000]);
+  await first.close();
+  expect(await client.get('a', LONG_TIMEOUT)).toHaveProperty('revision');
+});
+
 it('sends no password to an advertised address that belongs to another cluster', async () => {
   const [first, foreign, successor] = [server, await ScriptedServer.start(), await ScriptedServer.start()];
   foreign.clusterId = 2n;
@@ -139,6 +158,11 @@ it('sends no password to an advertised address that belongs to another cluster',
   await foreign.close();
   await successor.close();
   server = await ScriptedServer.start();
+});
+
+it('a read that loses its member and finds no other does not claim an unknown outcome', async () => {
+  server.readError = new GrpcError(GrpcCode.unavailable, 'the connection was lost');
+  await expect(store.get('a', { timeout: '3s' })).rejects.toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });
 });
 
 it('status reports a silent member at its timeout, and ends when its signal aborts', async () => {

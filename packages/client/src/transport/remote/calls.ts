@@ -211,7 +211,8 @@ function createTimeoutError(
   }
   const reason = 'text' in lastError ? lastError.text : lastError.message;
   const text = `No member could serve the request within ${Math.round(timeoutMs)} ms. Last error: ${reason}.`;
-  return new ClientError(lastError.code, outcome, text);
+  // `Unknown` would claim that a write may have been applied, but the lost response was that of a read.
+  return new ClientError(lastError.code === 'Unknown' ? 'NoAnswer' : lastError.code, outcome, text);
 }
 
 export function abortError(signal: AbortSignal | undefined, outcome: Outcome): ClientError {
