@@ -22,6 +22,11 @@ export class Processes implements AsyncDisposable {
     // This keeps the cluster from becoming the default for commands in other terminals.
     XDG_STATE_HOME: this.#directory,
   };
+  #stopped: Promise<void> | undefined;
+
+  constructor() {
+    process.once('SIGINT', () => void this[Symbol.asyncDispose]().finally(() => process.exit(130)));
+  }
 
   async startCluster(): Promise<void> {
     const args = [POLDER, 'up', '--members=1', '--base-port=0', '--no-lab', '--breakable', this.#dataFlag];
@@ -54,8 +59,15 @@ export class Processes implements AsyncDisposable {
     return { process: child, url };
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    for (const child of this.#children.toReversed()) if (child.kill('SIGINT')) await once(child, 'exit');
+  [Symbol.asyncDispose](): Promise<void> {
+    this.#stopped ??= this.#stop();
+    return this.#stopped;
+  }
+
+  async #stop(): Promise<void> {
+    // After Ctrl-C, the shop may start another process while this loop waits.
+    for (let child = this.#children.pop(); child !== undefined; child = this.#children.pop())
+      if (child.kill('SIGINT')) await once(child, 'exit');
     rmSync(this.#directory, { recursive: true, force: true });
   }
 }

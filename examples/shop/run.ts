@@ -11,6 +11,10 @@ import { formatTrace } from './trace-tree.ts';
 
 const INITIAL_STOCK = 1_000;
 
+console.log(`A book shop grows and breaks for about a minute. docs/concepts/principles.md explains each scene.
+Each customer views a page and orders a book. A reduced page has the price, but not the stock.
+The line "front ends" counts the pages that each one served.
+`);
 await using processes = new Processes();
 await processes.startCluster();
 await using store = await connect(await processes.listAddresses(), { prefix: 'shop/' });
@@ -43,6 +47,7 @@ await customers.shop('front-1 is killed, and front-3 is added', frontEnds, async
 stock1.process.kill('SIGKILL');
 stock2.process.kill('SIGKILL');
 await customers.shop('Both stock services are down', frontEnds);
+console.log('stock-3 and shipping-2 start');
 await Promise.all([processes.startService('stock', 3), processes.startService('shipping', 2)]);
 
 await customers.shop('The leader and shipping-1 are killed', frontEnds, async () => {
@@ -61,12 +66,12 @@ using isolatedFrontEnd = balancer([isolated.url]);
 await customers.shop('On the smaller side', isolatedFrontEnd);
 await processes.polder('heal');
 
-const isCorrect = await verifyShipments(customers.acceptedOrders);
-console.log(`\nThe trace of ${tracedOrder}:\n${formatTrace(processes.spanFile, tracedOrder)}`);
+const { isCorrect, report } = await verifyShipments(customers.acceptedOrders);
+console.log(`\nThe trace of ${tracedOrder}:\n${formatTrace(processes.spanFile, tracedOrder)}\n\n${report}`);
 process.exitCode = isCorrect ? 0 : 1;
 
 /** Waits for pending shipments, and compares all shipments with the accepted orders. */
-async function verifyShipments(accepted: ReadonlySet<string>): Promise<boolean> {
+async function verifyShipments(accepted: ReadonlySet<string>): Promise<{ isCorrect: boolean; report: string }> {
   let shipped: (string | undefined)[] = [];
   for await (const entries of store.follow({ prefix: 'shipped/' }, { signal: AbortSignal.timeout(30_000) })) {
     shipped = [...entries.keys()].map((key) => key.split('/')[1]);
@@ -77,7 +82,7 @@ async function verifyShipments(accepted: ReadonlySet<string>): Promise<boolean> 
   const stock = await store.range({ prefix: 'stock/' });
   const soldCount = stock.entries.reduce((sum, { text }) => sum + INITIAL_STOCK - Number(text), 0);
   const reservedCount = (await store.range({ prefix: 'reserved/' })).entries.length;
-  console.log(`\n${accepted.size} orders were accepted: ${lostCount} never shipped, ${duplicateCount} shipped twice.`);
-  console.log(`Stock fell by ${soldCount} books, and ${reservedCount} orders have a reservation.`);
-  return lostCount === 0 && duplicateCount === 0 && soldCount === reservedCount;
+  const report = `${accepted.size} orders were accepted: ${lostCount} never shipped, ${duplicateCount} shipped twice.
+Stock fell by ${soldCount} books, and ${reservedCount} orders have a reservation.`;
+  return { isCorrect: lostCount === 0 && duplicateCount === 0 && soldCount === reservedCount, report };
 }

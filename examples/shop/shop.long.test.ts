@@ -1,15 +1,19 @@
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync } from 'node:fs';
+import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { readRepoFile } from '@polder/test-support/tree';
 import { beforeAll, expect, it } from 'vitest';
+
+const SHOP = fileURLToPath(new URL('run.ts', import.meta.url));
 
 let output = '';
 
 beforeAll(async () => {
-  ({ stdout: output } = await promisify(execFile)(process.execPath, [
-    fileURLToPath(new URL('run.ts', import.meta.url)),
-  ]));
+  ({ stdout: output } = await promisify(execFile)(process.execPath, [SHOP]));
 });
 
 /** Returns the counts that the shop has printed for one subject of one phase. */
@@ -44,4 +48,15 @@ it('prints the headings that the page on design principles quotes', () => {
   const withoutNumbers = (text: string): string => text.replace(/\d+/g, 'N');
   expect(headings.length).toBeGreaterThan(5);
   for (const heading of headings) expect(withoutNumbers(output)).toContain(withoutNumbers(heading));
+});
+
+it('removes its data when it is interrupted', async () => {
+  const directory = temporaryDirectory();
+  const listShopData = () => readdirSync(directory).filter((name) => name.startsWith('polder-shop-'));
+  const shop = spawn(process.execPath, [SHOP], { env: { ...process.env, TMPDIR: directory } });
+  for await (const line of createInterface(shop.stdout)) if (line === 'One member becomes three') break;
+  expect(listShopData()).toHaveLength(1);
+  shop.kill('SIGINT');
+  expect(await once(shop, 'exit')).toEqual([130, null]);
+  expect(listShopData()).toEqual([]);
 });
