@@ -77,7 +77,7 @@ export class Backends {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Resolves when the first list of backends is known. Calls that start earlier must await this. */
+  /** Resolves when the first list of backends is known. `pick` needs that list. `fetch` waits for it by itself. */
   async ready(signal?: AbortSignal | null): Promise<void> {
     if (this.#addresses !== null) return;
     signal?.throwIfAborted();
