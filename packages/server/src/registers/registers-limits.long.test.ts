@@ -80,6 +80,23 @@ describe('a failure of the registers does not affect the replicated store', () =
     await expectStoreUpAndRegistersDown(member);
   });
 
+  it.each(['ENOSPC', 'EMFILE'])('registers that %s kept from opening open later, without a restart', async (code) => {
+    let isShort = true;
+    const fileSystem: FileSystem = {
+      ...realFileSystem,
+      mkdir: (path) =>
+        isShort && path.endsWith('registers')
+          ? Promise.reject(Object.assign(new Error('mkdir failed'), { code, syscall: 'mkdir' }))
+          : realFileSystem.mkdir(path),
+    };
+    const member = await startRegistersMember(directory, await loopbackMembers(1), 'm1', {}, { fileSystem });
+    await expectStoreUpAndRegistersDown(member);
+    isShort = false;
+    await expect.poll(async () => (await fetchPage(member, '/readyz/registers')).status).toBe(200);
+    await member.registers.write('k', 'v', { level: 'strong' });
+    expect((await scrapeMetrics(member))('polder_registers_failed')).toBe(0);
+  });
+
   it('the store works when the registers’ disk fails, and requests in flight have an unknown outcome', async () => {
     let hasDiskFailed = false;
     const fileSystem = hookedFileSystem(async () => {

@@ -27,6 +27,7 @@ import { RegisterMetrics } from './metrics.ts';
 import { formatTag } from './tag.ts';
 
 const POLL_INTERVAL_MS = 20;
+const REOPEN_DELAY_MS = 500;
 /** Maximum number of requests held until a new member's registers are ready. Further requests fail immediately. */
 const MAX_HELD_REQUESTS = 1_024;
 
@@ -46,6 +47,11 @@ export interface ServiceOptions extends Pick<EngineOptions, 'buckets' | 'initial
   /** The initial members, if this member is one of them, or null if it joined the cluster later. */
   readonly initialMembers: readonly number[] | null;
   readonly space: MemberSpace;
+}
+
+/** Whether an operation that failed with this error may succeed later. */
+function isShortageError(error: unknown): boolean {
+  return ['DiskFull', 'OutOfResources'].includes(Object(error).code);
 }
 
 /**
@@ -112,11 +118,11 @@ export class RegistersService {
     await this.#openingEngine;
   }
 
-  /** Opens the registers, unless they are already open. */
+  /** Opens the registers, unless they are already open. During a shortage they count as failed, and it keeps trying. */
   async #open(initialMembers: readonly number[]): Promise<void> {
     if (this.#openingEngine !== null || this.#isStopped) return;
     const { space: _, ...options } = this.#options;
-    this.#openingEngine = RegistersEngine.open(this.#memberHost, {
+    const opening = RegistersEngine.open(this.#memberHost, {
       ...options,
       initialMembers,
       rulesVersion: this.#memberHost.machine.rules.agreed,
@@ -125,10 +131,23 @@ export class RegistersService {
       onResponse: (id, outcome) => this.#onResponse(id, outcome),
       onFailure: (error) => this.#fail(error),
     }).catch((error: unknown) => {
+      // A lasting error replaces a shortage as the reported cause.
+      if (isShortageError(this.#failure) && !isShortageError(error)) this.#failure = null;
       this.#fail(asError(error));
       return null;
     });
-    this.#engine = await this.#openingEngine;
+    this.#openingEngine = opening;
+    this.#engine = await opening;
+    if (!isShortageError(this.#failure)) return;
+    if (this.#engine !== null) {
+      this.#failure = null;
+      this.#memberHost.options.logger.info('the registers have opened, and no longer count as failed');
+      return;
+    }
+    await sleep(REOPEN_DELAY_MS, undefined, { ref: false });
+    if (this.#openingEngine !== opening) return;
+    this.#openingEngine = null;
+    void this.#open(initialMembers);
   }
 
   /**
