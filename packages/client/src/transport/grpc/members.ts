@@ -12,7 +12,7 @@ import { toTimeoutMs } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { checkOptions } from '../../support/options.ts';
-import type { RequestSender } from '../remote/calls.ts';
+import { abortError, type RequestSender } from '../remote/calls.ts';
 import type { Failover } from './failover.ts';
 import type { MemberConnection } from './member-connection.ts';
 
@@ -52,8 +52,8 @@ export async function fetchMemberStatuses(
     const statuses = await Promise.all(
       outcomes.map(async ([endpoint, outcome]) => toStatus(endpoint, await Promise.race([ended, outcome]))),
     );
-    if (signal?.aborted !== true) return statuses;
-    throw new ClientError('Aborted', 'notApplied', 'The request was aborted.', { cause: signal.reason });
+    if (signal?.aborted === true) throw abortError(signal, 'notApplied');
+    return statuses;
   } finally {
     clearTimeout(timer);
     deadline.release();
