@@ -11,7 +11,7 @@ import { expect, test } from 'vitest';
 const ONE_WAY = { type: 'uniform', minUs: milliseconds(750), maxUs: milliseconds(750) } as const;
 const LATENCY = {
   type: 'links',
-  placeOf: [0, 1],
+  placeOf: [0, 1, 1, 1],
   between: [
     [LOCAL_LATENCY, ONE_WAY],
     [ONE_WAY, LOCAL_LATENCY],
@@ -19,8 +19,8 @@ const LATENCY = {
 } as const;
 
 /** Runs `body` with a connected `store` and its `dialCount`. Resolves with the violation, or with null. */
-async function runClient(body: string, onEvent = (_view) => true) {
-  const { hosts, endpoints } = simulatedCluster({ members: 1 });
+async function runClient(body: string, onEvent = (_view) => true, members = 1) {
+  const { hosts, endpoints } = simulatedCluster({ members });
   const file = join(temporaryDirectory(), 'main.mjs');
   const source = `
     import assert from 'node:assert';
@@ -69,5 +69,6 @@ test('a lock is released while its connection is being replaced, because the lin
     simulation.setNetworkConditions({ ...NORMAL_NETWORK, latency });
     return true;
   };
-  expect(await runClient(body, slowDownLater)).toBeNull();
+  // With fewer members, the client's frequent probes would measure the slow link before the renewal.
+  expect(await runClient(body, slowDownLater, 3)).toBeNull();
 });
