@@ -1,7 +1,7 @@
 /** The left column: a question, its possible answers, and why one of them is right. */
 import { useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
-import { useEffect, useMemo, useRef } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { Icon } from '../../page/icons.tsx';
 import type { ViewProps } from '../../page/views.ts';
 import { Sentence } from '../../ring/names.tsx';
@@ -109,8 +109,11 @@ function Quiz(props: QuizProps): JSX.Element {
   const container = useRef<HTMLDivElement>(null);
   const { guess, isAnswerSeen } = getProgress(viewState);
   const correctOption = isAnswerSeen ? player.getCorrectOption() : null;
-  useEffect(() => {
+  // A normal effect runs after the next paint, and never if the user has left the step by then.
+  useLayoutEffect(() => {
     if (isAnswerSeen) markStepSeen(position.lesson, position.index);
+  }, [isAnswerSeen]);
+  useEffect(() => {
     // Moves the focus to the next step's link, so that users who answered by keyboard can continue by keyboard.
     if (!isAnswerSeen || container.current?.contains(document.activeElement) !== true) return;
     const usesKeyboard = document.activeElement?.matches(':focus-visible') === true;
