@@ -11,6 +11,9 @@ import {
   loadApplication,
   NO_HARNESS,
 } from './modules/application.ts';
+import { SourceLocations } from './modules/source-locations.ts';
+import { Sources } from './modules/sources.ts';
+import { loadToolchain } from './modules/toolchain.ts';
 import type { Handle } from './network/context.ts';
 import { createFetch } from './network/fetch.ts';
 import { HostNames, isLoopback } from './network/host-names.ts';
@@ -146,16 +149,20 @@ export async function programWithHarness<State>(
     [...memberNumbers.map((member) => options.hostname?.(member)), ...Object.keys(hosts)],
     quiet,
   );
-  const application = await loadApplication(file, options, harness);
+  // All hosts share the compiled files. The next call compiles them again, because they may have been edited.
+  const sources = new Sources(await loadToolchain());
+  const application = loadApplication(sources, file, options, harness);
   const memberSpecs: MemberSpec[] = [
     ...memberNumbers.map((member) => ({
       application,
       args: () => options.args?.(member),
       env: () => options.env?.(member),
     })),
-    ...(await Promise.all(Object.entries(hosts).map((host, index) => loadHostSpec(host, members + 1 + index)))),
+    ...(await Promise.all(
+      Object.entries(hosts).map((host, index) => loadHostSpec(sources, host, members + 1 + index)),
+    )),
   ];
-  const applications = [...new Set(memberSpecs.map((spec) => spec.application))];
+  const locations = new SourceLocations(sources);
   return programs<ClientOperation, State>({
     ...options,
     name: options.name ?? application.main.file.replace(/.*\/|\.\w+$/g, ''),
@@ -166,8 +173,7 @@ export async function programWithHarness<State>(
     quiet,
     groups: listGroups(memberNumbers, hosts),
     blindSpots: [...new Set(Object.values(hosts).flatMap((host) => (host as HostService).blindSpots ?? []))],
-    whereOf: (error) =>
-      applications.reduce<string | null>((found, { locateError }) => found ?? locateError(error), null),
+    whereOf: (error) => locations.locateError(error),
     hostname: (member) => (member > members ? Object.keys(hosts)[member - members - 1] : options.hostname?.(member)),
     readable: getFirstLine,
     start: (host) => startMember(host, memberSpecs[host.member - 1] as MemberSpec, names, options, harness),
@@ -186,6 +192,7 @@ function listGroups(members: readonly number[], hosts: NonNullable<ProgramOption
 }
 
 async function loadHostSpec(
+  sources: Sources,
   [name, hostOption]: readonly [string, string | URL | HostFile | HostService],
   member: number,
 ): Promise<MemberSpec> {
@@ -207,7 +214,7 @@ async function loadHostSpec(
       throw new NotSimulated(`Starting ${file}`, `the host ${name} has no files`);
     };
     return {
-      application: { main: executable, getExecutable, locateError: () => null },
+      application: { main: executable, getExecutable },
       reliable,
       args: () => [],
       env: () => ({}),
@@ -215,7 +222,12 @@ async function loadHostSpec(
   }
   if (host.file === undefined)
     throw argumentChecks.invalidArgument(`The host "${name}" has no file`, "hosts: { ...cluster.hosts, db: 'db.js' }");
-  return { application: await loadApplication(host.file, host), reliable, args: () => host.args, env: () => host.env };
+  return {
+    application: loadApplication(sources, host.file, host),
+    reliable,
+    args: () => host.args,
+    env: () => host.env,
+  };
 }
 
 function startMember<State>(

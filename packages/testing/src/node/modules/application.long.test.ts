@@ -5,9 +5,10 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { scenario, seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { play } from '../../runner/run.ts';
 import { type ProgramOptions, program } from '../program.ts';
+import { Sources } from './sources.ts';
 
 /**
  * Runs a project twice, and checks that both runs print the same output. The first of `files` is the entry point.
@@ -30,6 +31,23 @@ async function runProject(files: Record<string, string>, options = (_folder: str
   expect(lines).toEqual(firstRunLines);
   return [...lines, ...(violation === null ? [] : [violation.sentence])].join('\n');
 }
+
+it('hosts share compiled files, but neither modules nor replacements', async () => {
+  const compile = vi.spyOn(Sources.prototype, 'compile');
+  onTestFinished(() => compile.mockRestore());
+  const files = {
+    'main.js': `const shared = require('./shared'); console.log(require('./name'), ++shared.count);`,
+    'shared.js': 'exports.count = 0;',
+    'name.js': `module.exports = 'original';`,
+    'fake.js': `module.exports = 'fake';`,
+  };
+  const output = await runProject(files, (folder) => {
+    const file = join(folder, 'main.js');
+    return { hosts: { a: { file, replace: { [join(folder, 'name.js')]: join(folder, 'fake.js') } }, b: file } };
+  });
+  expect(output.match(/\w+ \d$/gm)?.sort()).toEqual(['fake 1', 'original 1', 'original 1']);
+  expect(new Set(compile.mock.results.map(({ value }) => value)).size).toBe(Object.keys(files).length);
+});
 
 describe('TypeScript', () => {
   it('is loaded at run time, with the paths and decorators of tsconfig.json', async () => {

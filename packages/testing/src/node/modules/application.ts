@@ -13,9 +13,7 @@ import { STUBS } from '../stubs/stubs.ts';
 import { Loader, type LoaderOptions } from './loader.ts';
 import { MimeTableCache } from './mime-table.ts';
 import { Resolver, type Stub, type Target, withNodePrefix } from './resolver.ts';
-import { SourceLocations } from './source-locations.ts';
-import { Sources } from './sources.ts';
-import { loadToolchain } from './toolchain.ts';
+import type { Sources } from './sources.ts';
 
 /** How a program's files are loaded. */
 export interface LoadOptions {
@@ -51,17 +49,16 @@ export interface Application {
   readonly main: Executable;
   /** Returns the executable for a file that the program starts as a process or thread. */
   readonly getExecutable: (file: string) => Executable;
-  /** Returns the file and line in the program at which an error was thrown, or null. */
-  readonly locateError: (error: Error) => string | null;
 }
 
-export async function loadApplication(
+/** Applications may share `sources`, which hold neither module instances nor the effects of `LoadOptions`. */
+export function loadApplication(
+  sources: Sources,
   program: string | URL,
   { cwd, replace = {}, preload = [], starts = [] }: LoadOptions,
   { stubs, wrapLoad }: Harness = NO_HARNESS,
-): Promise<Application> {
+): Application {
   const file = requireExistingPath(program, 'The program');
-  const sources = new Sources(await loadToolchain());
   const replacements = new Map<string, Target>([
     ...Object.entries({ ...STUBS, ...stubs }),
     ...Object.entries(replace).map(
@@ -90,12 +87,10 @@ export async function loadApplication(
       return wrap(load, loader, host);
     },
   });
-  const locations = new SourceLocations(sources);
   return {
     main: createExecutable(file, preloaded, wrapLoad),
     getExecutable: (entry) =>
       createExecutable(sources.resolve(toHostPath(entry), entry, 'require') ?? entry, [], NO_HARNESS.wrapLoad),
-    locateError: (error) => locations.locateError(error),
   };
 }
 
