@@ -1,4 +1,4 @@
-import { type FieldSerializer, list, map, record, SerializableState, varint } from './codecs.ts';
+import { type FieldSerializer, list, map, record, SerializableState, varint, varintOr } from './codecs.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import type { SharedMessage } from './shared-message.ts';
 
@@ -6,7 +6,7 @@ type MessageOf<T extends SharedMessage['type']> = Extract<SharedMessage, { type:
 
 /**
  * The batch number with which a follower asks for the leader's last index instead of its commit index (suspect-log.ts).
- * Batches of reads count from 1. Releases up to 0.3.0 reply with the commit index.
+ * Batches of reads count from 1, so its reply covers no read. Releases up to 0.3.0 reply with the commit index.
  */
 export const LOG_END_BATCH = 0;
 
@@ -15,8 +15,11 @@ interface LocalRead {
   readonly deadlineUs: number;
   /** When to send or retransmit the ReadIndex request. */
   sendAtUs: number;
-  /** The batch number of the latest ReadIndex request that covers this read, or 0. */
-  batch: number;
+  /**
+   * The batch number of the first ReadIndex request that was sent after this read began, or null until then. The reply
+   * to that request, or to any later one, covers the read.
+   */
+  firstBatch: number | null;
 }
 
 /**
@@ -30,17 +33,22 @@ interface UnconfirmedRead {
   /** The id of this member's own read, or the number of the peer's batch. */
   readonly id: number;
   readIndex: number;
-  /** The heartbeat round that will confirm the read, or 0 if that round has not started. */
-  round: number;
+  /** The heartbeat round that will confirm the read, or null if that round has not started. */
+  round: number | null;
 }
 
-const localReadCodec = record<LocalRead>({ id: varint, deadlineUs: varint, sendAtUs: varint, batch: varint });
+const localReadCodec = record<LocalRead>({
+  id: varint,
+  deadlineUs: varint,
+  sendAtUs: varint,
+  firstBatch: varintOr(null),
+});
 const unconfirmedReadCodec = record<UnconfirmedRead>({
   from: varint,
   boot: varint,
   id: varint,
   readIndex: varint,
-  round: varint,
+  round: varintOr(null),
 });
 
 /**
@@ -75,7 +83,7 @@ export class Reads extends SerializableState {
 
   add(id: number): void {
     const { nowUs, timing } = this.#context;
-    this.#localReads.set(id, { id, deadlineUs: nowUs + timing.proposalTimeoutUs, sendAtUs: nowUs, batch: 0 });
+    this.#localReads.set(id, { id, deadlineUs: nowUs + timing.proposalTimeoutUs, sendAtUs: nowUs, firstBatch: null });
   }
 
   /** Rejects the reads whose deadline is at or before `untilUs`. */
@@ -104,15 +112,15 @@ export class Reads extends SerializableState {
     if (dueReads.length === 0) return;
     this.#lastBatchNumber++;
     for (const read of dueReads) {
-      read.batch = this.#lastBatchNumber;
+      read.firstBatch ??= this.#lastBatchNumber;
       read.sendAtUs = nowUs + timing.electionTimeoutUs;
     }
     this.#context.send(leader, { type: 'readIndex', boot, batch: this.#lastBatchNumber });
   }
 
   onReply({ boot, batch, index }: MessageOf<'readIndexReply'>): void {
-    if (boot !== this.#context.boot) return;
-    const ready = [...this.#localReads.values()].filter((read) => read.batch === batch);
+    if (boot !== this.#context.boot || batch > this.#lastBatchNumber) return;
+    const ready = [...this.#localReads.values()].filter(({ firstBatch }) => firstBatch !== null && firstBatch <= batch);
     for (const { id } of ready) {
       this.#localReads.delete(id);
       this.#context.emit({ type: 'readReady', id, index });
@@ -123,7 +131,7 @@ export class Reads extends SerializableState {
 
   onRequest(from: number, { boot, batch }: MessageOf<'readIndex'>): void {
     if (this.#unconfirmedReads.some((read) => read.from === from && read.boot === boot && read.id === batch)) return;
-    this.#unconfirmedReads.push({ from, boot, id: batch, readIndex: 0, round: 0 });
+    this.#unconfirmedReads.push({ from, boot, id: batch, readIndex: 0, round: null });
   }
 
   /** Responds to the reads that a majority has confirmed, and starts a heartbeat round for new reads. */
@@ -131,7 +139,7 @@ export class Reads extends SerializableState {
     this.#enqueueLocalReads();
     if (this.#unconfirmedReads.length === 0) return;
     if (leader.mayServeReads) {
-      const hasNewReads = this.#unconfirmedReads.some((read) => read.round === 0);
+      const hasNewReads = this.#unconfirmedReads.some((read) => read.round === null);
       if (leader.hasLease) {
         // The lease holds, so the last acknowledged round confirms new reads too.
         this.#assignRound(leader.confirmedRound, lastIndex);
@@ -141,7 +149,7 @@ export class Reads extends SerializableState {
       }
     }
     const { confirmedRound } = leader;
-    const confirmed = this.#unconfirmedReads.filter((read) => read.round !== 0 && read.round <= confirmedRound);
+    const confirmed = this.#unconfirmedReads.filter((read) => read.round !== null && read.round <= confirmedRound);
     if (confirmed.length === 0) return;
     this.#unconfirmedReads = this.#unconfirmedReads.filter((read) => !confirmed.includes(read));
     for (const { from, boot, id, readIndex } of confirmed) {
@@ -156,13 +164,13 @@ export class Reads extends SerializableState {
     for (const read of this.#localReads.values()) {
       if (read.sendAtUs > this.#context.nowUs) continue;
       read.sendAtUs = Number.MAX_SAFE_INTEGER;
-      this.#unconfirmedReads.push({ from: this.#context.member, boot: 0, id: read.id, readIndex: 0, round: 0 });
+      this.#unconfirmedReads.push({ from: this.#context.member, boot: 0, id: read.id, readIndex: 0, round: null });
     }
   }
 
   #assignRound(round: number, lastIndex: number): void {
     for (const read of this.#unconfirmedReads) {
-      if (read.round !== 0) continue;
+      if (read.round !== null) continue;
       read.round = round;
       const asksForLogEnd = read.from !== this.#context.member && read.id === LOG_END_BATCH;
       read.readIndex = asksForLogEnd ? lastIndex : this.#context.commitIndex;

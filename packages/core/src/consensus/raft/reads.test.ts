@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { LOG_END_BATCH } from '../reads.ts';
 import {
   ELECTION_US,
   effectsOfType,
@@ -81,6 +82,35 @@ describe('a linearizable read', () => {
     expect(effectsOfType(follower.effects, 'readReady')).toEqual([]);
     follower.receive(2, { type: 'readIndexReply', boot: 1, batch: 1, index: 5 });
     expect(effectsOfType(follower.effects, 'readReady')).toEqual([{ type: 'readReady', id: 7, index: 5 }]);
+  });
+
+  it('is not released by the reply about the end of the log, whether it was sent or not (RI11)', () => {
+    const follower = new RaftHarness({ term: 1 });
+    const logEnd = { type: 'readIndexReply', boot: 1, batch: LOG_END_BATCH, index: 4 } as const;
+    expect(filterSendEffects(follower.read(7), 'readIndex')).toEqual([]);
+    follower.receive(2, logEnd);
+    follower.receiveAppend(2);
+    expect(follower.sentMessages('readIndex', 2)).toHaveLength(1);
+    follower.receive(2, logEnd);
+    expect(effectsOfType(follower.effects, 'readReady')).toEqual([]);
+  });
+
+  it.each([
+    [1, [7]],
+    [2, [7]],
+    [3, [7, 8]],
+  ])('after a retransmission, reply %i releases the reads that began before its request (RI11)', (batch, ids) => {
+    const follower = new RaftHarness({ term: 1 });
+    follower.receiveAppend(2);
+    follower.read(7);
+    for (let half = 1; half <= 2; half++) {
+      follower.advanceClock(ELECTION_US / 2);
+      follower.receiveAppend(2);
+    }
+    follower.read(8);
+    expect(follower.sentMessages('readIndex', 2)).toMatchObject([{ batch: 1 }, { batch: 2 }, { batch: 3 }]);
+    follower.receive(2, { type: 'readIndexReply', boot: 1, batch, index: 5 });
+    expect(effectsOfType(follower.effects, 'readReady').map(({ id }) => id)).toEqual(ids);
   });
 
   it('is confirmed by a quorum even when a follower requests it (R9, RI12)', () => {
