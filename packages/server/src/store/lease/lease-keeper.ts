@@ -14,7 +14,7 @@ import { decodeLeaseFrame, encodeLeaseFrame, type LeaseFrame, type LeaseRequestT
 
 const RETRY_DELAY_MS = 25;
 /** Time after which a request is retransmitted, because it or its response may be lost. */
-const RESPONSE_TIMEOUT_MS = 1_000;
+const RETRANSMIT_MS = 1_000;
 /** Default timeout, which is how long etcd waits for a leader. */
 const TIMEOUT_MS = 7_000;
 
@@ -25,12 +25,21 @@ export interface LeaseHost extends Pick<StoreHost, 'options' | 'status' | 'nowUs
   readonly links: Pick<StoreHost['links'], 'openChannel'>;
 }
 
+/** One call. All its transmissions carry the same request id, so that a late response to any of them counts. */
+interface PendingRequest {
+  readonly frame: Extract<LeaseFrame, { type: 'request' }>;
+  /** The result, or null until a leader has served the request. */
+  seconds: number | null;
+  /** Ends the wait for a response to the latest transmission. */
+  wake: () => void;
+}
+
 export class LeaseKeeper {
   readonly #host: LeaseHost;
   readonly #lessor: Lessor;
   readonly #network: Network;
   readonly #closeController = new AbortController();
-  readonly #pendingRequests = new Map<number, (seconds: number | null) => void>();
+  readonly #pendingRequests = new Map<number, PendingRequest>();
   /**
    * The next request id. It starts at a random value, so that responses from before a restart are not mistaken for new
    * ones.
@@ -74,29 +83,35 @@ export class LeaseKeeper {
     return this.#request('remaining', id, options);
   }
 
-  async #request(
-    requestType: LeaseRequestType,
-    id: LeaseId,
-    { signal, timeoutMs = TIMEOUT_MS }: CallOptions,
-  ): Promise<number> {
-    const deadlineMs = this.#host.options.clock.nowMs() + timeoutMs;
-    for (let remainingMs = timeoutMs; ; remainingMs = deadlineMs - this.#host.options.clock.nowMs()) {
+  #request(requestType: LeaseRequestType, id: LeaseId, options: CallOptions): Promise<number> {
+    const requestId = this.#nextRequestId++;
+    const frame = { type: 'request', requestId, requestType, id } as const;
+    const request = { frame, seconds: null, wake: () => {} };
+    this.#pendingRequests.set(requestId, request);
+    return this.#retryUntilServed(request, options).finally(() => this.#pendingRequests.delete(requestId));
+  }
+
+  async #retryUntilServed(request: PendingRequest, { signal, timeoutMs = TIMEOUT_MS }: CallOptions): Promise<number> {
+    const { clock } = this.#host.options;
+    const deadlineMs = clock.nowMs() + timeoutMs;
+    for (let remainingMs = timeoutMs; request.seconds === null; remainingMs = deadlineMs - clock.nowMs()) {
       if (this.#closeController.signal.aborted)
         throw new OperationError('Stopped', 'unknown', 'This member has stopped.');
       if (signal?.aborted === true) throw abortError(signal, true);
       if (remainingMs <= 0) throw timeoutError();
       if (this.#host.isQuorumUnreachable) throw noQuorumError();
-      const seconds = await this.#attempt(requestType, id, remainingMs);
-      if (seconds !== null) return seconds;
-      await sleep(this.#host.options.clock, Math.min(RETRY_DELAY_MS, remainingMs));
+      await this.#attempt(request, remainingMs);
+      if (request.seconds === null) await sleep(clock, Math.min(RETRY_DELAY_MS, remainingMs));
     }
+    return request.seconds;
   }
 
-  /** Makes one attempt, locally or through the leader. Resolves with null if the request must be retried. */
-  async #attempt(requestType: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
+  /** Makes one attempt, locally or through the leader. */
+  async #attempt(request: PendingRequest, timeoutMs: number): Promise<void> {
     const { role, leader } = this.#host.status();
-    if (role === 'leader') return this.#serve(requestType, id, timeoutMs);
-    return leader === 0 ? null : this.#forward(leader, requestType, id, Math.min(timeoutMs, RESPONSE_TIMEOUT_MS));
+    const { requestId, requestType, id } = request.frame;
+    if (role === 'leader') this.#onResponse(requestId, await this.#serve(requestType, id, timeoutMs));
+    else if (leader !== 0) await this.#forward(leader, request, Math.min(timeoutMs, RETRANSMIT_MS));
   }
 
   // ── at the leader ───────────────────────────────────────────────────────────────────────────────────────────
@@ -116,33 +131,35 @@ export class LeaseKeeper {
 
   // ── between members ─────────────────────────────────────────────────────────────────────────────────────────
 
-  #forward(leader: number, requestType: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
-    const requestId = this.#nextRequestId++;
-    const response = new Promise<number | null>((resolve) => this.#pendingRequests.set(requestId, resolve));
-    this.#network.send(leader, encodeLeaseFrame({ type: 'request', requestId, requestType, id }));
-    return raceDeadline(this.#host.options.clock, { timeoutMs }, response, () => null).finally(() =>
-      this.#pendingRequests.delete(requestId),
-    );
+  #forward(leader: number, request: PendingRequest, timeoutMs: number): Promise<void> {
+    const response = Promise.withResolvers<void>();
+    request.wake = response.resolve;
+    this.#network.send(leader, encodeLeaseFrame(request.frame));
+    return raceDeadline(this.#host.options.clock, { timeoutMs }, response.promise, () => undefined);
   }
 
   #onFrame(from: number, bytes: Uint8Array): void {
     const frame = readFrame(bytes);
     if (frame === null) return;
     const { requestId } = frame;
-    if (frame.type === 'response') {
-      this.#pendingRequests.get(requestId)?.(frame.seconds);
-      return;
-    }
-    void this.#serve(frame.requestType, frame.id, RESPONSE_TIMEOUT_MS).then((seconds) => {
+    if (frame.type === 'response') return this.#onResponse(requestId, frame.seconds);
+    void this.#serve(frame.requestType, frame.id, TIMEOUT_MS).then((seconds) => {
       if (!this.#closeController.signal.aborted)
         this.#network.send(from, encodeLeaseFrame({ type: 'response', requestId, seconds }));
     });
   }
 
+  #onResponse(requestId: number, seconds: number | null): void {
+    const request = this.#pendingRequests.get(requestId);
+    if (request === undefined) return;
+    request.seconds ??= seconds;
+    request.wake();
+  }
+
   #close(): void {
     const message = 'The lease is lost: its member has stopped. Grant another lease, and write its keys again.';
     this.#closeController.abort(new PolderError('LeaseLost', message));
-    for (const settle of [...this.#pendingRequests.values()]) settle(null);
+    for (const { wake } of this.#pendingRequests.values()) wake();
   }
 }
 
