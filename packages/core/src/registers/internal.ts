@@ -1,4 +1,6 @@
 /** What the server needs from the registers. These names are not public, and may change in any release. */
+
+export { minBlockingSetSize } from '../consensus/epochs.ts';
 export type { RegistersBackup } from './backup.ts';
 export { EXPIRY_RULES, majoritySize } from './options.ts';
 export { findWriteOptionsProblem, type TimeLeft } from './request.ts';

@@ -87,7 +87,10 @@ export class MembershipClient {
     await this.#applyChanges([this.#resolveChange('remove', name)], options);
   }
 
-  /** Replaces a member in one step: promotes the learner and removes the old member. */
+  /**
+   * Promotes the learner and removes the old member. With registers these are two steps, so a failed call may have made
+   * the promotion. Repeat the call to finish.
+   */
   async replace(oldMember: string, learner: string, options?: CallOptions): Promise<void> {
     await this.#applyChanges(
       [this.#resolveChange('promote', learner), this.#resolveChange('remove', oldMember)],

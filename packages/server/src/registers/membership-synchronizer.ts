@@ -9,27 +9,32 @@ import {
   type Membership,
   mayAdvanceEpoch,
   nextMembership,
+  PolderError,
   type Rules,
 } from '@polder/core';
 import type { HostStatus } from '@polder/core/registers';
+import { minBlockingSetSize } from '@polder/core/registers/internal';
 import type { Cancel } from '../base/clock.ts';
 import type { PeriodicChecks } from '../base/periodic-checks.ts';
+import type { ClusterMembers } from '../host/membership/cluster-members.ts';
+import type { PlannedChange } from '../host/membership/membership-service.ts';
 
 const CHECK_INTERVAL_MS = 250;
 /** A proposal may be lost, so it is retried after this delay if the epoch has not changed. */
 const RETRY_DELAY_MS = 2_000;
 const NON_LEADER_DELAY_MS = 5_000;
-/** A voter that is still silent this long after an epoch change is considered unresponsive. */
-const UNRESPONSIVE_AFTER_MS = 3_000;
-/** Maximum time that a membership change waits for the registers to catch up with the previous change. */
-const MAX_WAIT_MS = 60_000;
+/** Registers that have not followed a change after this long may never do so, and must not prevent the cluster's repair. */
+const STALL_TIMEOUT_MS = 60_000;
 /** From this state-machine version on, the cluster's state includes the members of the registers. */
 const MIN_RULES_VERSION = 2;
+const RECONFIGURING =
+  'the registers are still applying a membership change, or lack a quorum. Try again, or run "polder registers status".';
 
 /** The parts of the cluster that the registers need. */
 export interface ClusterView {
   readonly machine: { readonly registers: Membership | null; readonly rules: Pick<Rules, 'agreed'> };
-  status(): Pick<DriverStatus, 'role' | 'leader' | 'configuration'>;
+  status(): Pick<DriverStatus, 'role' | 'leader' | 'configuration' | 'configurationIndex' | 'appliedIndex'>;
+  readonly clusterMembers: Pick<ClusterMembers, 'nameOf'>;
   readonly checks: Pick<PeriodicChecks, 'every'>;
   readonly requests: { submit(command: Uint8Array): void };
 }
@@ -118,36 +123,108 @@ export class MembershipSynchronizer {
   }
 
   /**
-   * Returns the reason why the cluster cannot yet shrink to `members`, or null if shrinking is safe. Removing members
-   * faster than the registers can follow could lose acknowledged writes.
+   * Returns why the leader must delay a membership change, or null if the change is safe. A member can fetch the
+   * registers only from a blocking set of voters that hold them. So if the voters changed faster than the registers are
+   * copied, one lost machine could end strong requests for good.
    */
-  findRemovalBlocker(members: readonly number[]): string | null {
+  findChangeBlocker(change: PlannedChange): PolderError | null {
     this.check();
+    const { configuration, configurationIndex, appliedIndex } = this.#cluster.status();
+    const agreed = this.#agreedMembership;
+    const voterChange = toVoterChange(configuration.members, agreed, change);
+    if (voterChange.promoted.length + voterChange.departing.length === 0) return null;
+    // A leader that is replaying its log has an outdated epoch and rules version.
+    if (appliedIndex < configurationIndex) return changeUnderWay(RECONFIGURING);
+    if (this.#cluster.machine.rules.agreed < MIN_RULES_VERSION) return null;
+    // Registers that have lost too many voters can never reconfigure, so there is nothing to wait for.
+    if (agreed !== null && !hasBlockingSet(agreed, idsOf(configuration.members))) return null;
     const status = this.#registers.status();
-    const hasTimedOut = performance.now() >= this.#lastChangeMs + MAX_WAIT_MS;
-    if (hasTimedOut || this.#cluster.machine.rules.agreed < MIN_RULES_VERSION) return null;
-    if (status?.phase !== 'running') {
-      // Only the registers know who has their data. This member has none, so it alone may go.
-      const others = this.#cluster.status().configuration.members.filter(({ id }) => id !== this.#member);
-      return others.every(({ id }) => members.includes(id))
-        ? null
-        : "Cannot remove the member yet: the leader's registers are not running. Transfer the leadership, or try again in a minute.";
-    }
-    const isSafe = mayAdvanceEpoch(status.membership, status.voting, { members, voters: [] });
-    if (isSafe && !this.#mustWaitForVoters(status, members)) return null;
-    return 'Cannot remove the member yet: the registers are still applying the previous membership change. Try again in a moment.';
+    return status?.phase === 'running'
+      ? this.#checkHolders(voterChange, status)
+      : this.#checkWithoutRegisters(voterChange);
   }
 
-  /**
-   * Whether the removal must wait until every cluster voter also votes in the registers. The registers gain only one
-   * voter per epoch. After several quick replacements, a single failure could therefore break their quorum. An
-   * unresponsive member may still be removed, because it may be blocking the addition of voters.
-   */
-  #mustWaitForVoters({ membership, voting }: HostStatus, remaining: readonly number[]): boolean {
-    const next = nextMembership(membership, this.#cluster.status().configuration);
-    if (next === null || next.voters.every((id) => membership.voters.includes(id))) return false;
-    return (
-      voting.some((id) => !remaining.includes(id)) || performance.now() < this.#lastChangeMs + UNRESPONSIVE_AFTER_MS
-    );
+  /** A *holder* is a member that responds, and has fetched the registers in the agreed epoch. */
+  #checkHolders(change: VoterChange, { membership, joinedMembers, away }: HostStatus): PolderError | null {
+    const { members, connected, promoted, departing } = change;
+    const responsive = connected.filter((id) => !away.includes(id));
+    const isCurrent = membership.epoch === (this.#agreedMembership?.epoch ?? 0);
+    const holders = isCurrent ? joinedMembers.filter((id) => responsive.includes(id)) : [];
+    const votingHolders = holders.filter((id) => membership.voters.includes(id));
+    const pending = nextMembership(membership, this.#cluster.status().configuration);
+    const isAdvancing = pending !== null && mayAdvanceEpoch(membership, votingHolders, pending);
+    if (isAdvancing || !hasBlockingSet(membership, holders))
+      return this.#mayBypassStall(departing, responsive) ? null : changeUnderWay(RECONFIGURING);
+
+    const emptyLearner = promoted.find((id) => !holders.includes(id));
+    if (emptyLearner !== undefined) return this.#notFetchedError('LearnerBehind', emptyLearner);
+    if (departing.length === 0) return null;
+    // A replacement takes two steps, so that the new voter can supply the data once the old one has gone.
+    if (promoted.length > 0) return changeUnderWay(RECONFIGURING);
+    // An unresponsive member supplies nothing, and may be what the others are waiting for.
+    const lagging = voterIdsOf(members).find((id) => connected.includes(id) && !votingHolders.includes(id));
+    if (lagging !== undefined && departing.some((id) => responsive.includes(id)))
+      return this.#notFetchedError('ChangeUnderWay', lagging);
+    const next = nextMembership(membership, { joint: false, members });
+    if (next === null || mayAdvanceEpoch(membership, votingHolders, next)) return null;
+    return changeUnderWay('too few of the remaining voters hold the registers. Change one member at a time.');
   }
+
+  /** Only the registers know who holds their data. This leader supplies none, so it alone may go. */
+  #checkWithoutRegisters({ connected, promoted, departing }: VoterChange): PolderError | null {
+    const agreed = this.#agreedMembership;
+    const isSettled = agreed === null || nextMembership(agreed, this.#cluster.status().configuration) === null;
+    const others = departing.filter((id) => id !== this.#member);
+    if ((isSettled && promoted.length + others.length === 0) || this.#mayBypassStall(others, connected)) return null;
+    return changeUnderWay("the leader's registers are not running. Transfer the leadership, and try again.");
+  }
+
+  /** No timeout takes away a responsive voter, because the registers may need it to recover. */
+  #mayBypassStall(departing: readonly number[], responsive: readonly number[]): boolean {
+    const isStalled = performance.now() >= this.#lastChangeMs + STALL_TIMEOUT_MS;
+    return isStalled && !departing.some((id) => responsive.includes(id));
+  }
+
+  #notFetchedError(code: 'LearnerBehind' | 'ChangeUnderWay', id: number): PolderError {
+    const name = this.#cluster.clusterMembers.nameOf(id);
+    const remedy = `Try again later. If this lasts, check the log of ${name}, or remove it.`;
+    return new PolderError(code, `Cannot change the voters yet: ${name} has not fetched the registers. ${remedy}`);
+  }
+}
+
+type Members = PlannedChange['members'];
+
+interface VoterChange extends PlannedChange {
+  readonly promoted: readonly number[];
+  /** The voters that are demoted or removed, and removed learners from which the registers may still have to fetch. */
+  readonly departing: readonly number[];
+}
+
+function toVoterChange(current: Members, agreed: Membership | null, change: PlannedChange): VoterChange {
+  const voters = voterIdsOf(current);
+  const nextVoters = voterIdsOf(change.members);
+  // Before the first epoch change, the registers' voters are the initial members, whose directory id is 0.
+  const sources =
+    agreed === null ? idsOf(current.filter(({ directory }) => directory === 0)) : [...agreed.voters, ...agreed.before];
+  const departing = idsOf(current).filter((id) =>
+    voters.includes(id) ? !nextVoters.includes(id) : sources.includes(id) && !idsOf(change.members).includes(id),
+  );
+  return { ...change, promoted: nextVoters.filter((id) => !voters.includes(id)), departing };
+}
+
+function idsOf(members: Members): number[] {
+  return members.map(({ id }) => id);
+}
+
+function voterIdsOf(members: Members): number[] {
+  return idsOf(members.filter(({ votes }) => votes));
+}
+
+/** Whether `ids` intersect every majority of the voters. */
+function hasBlockingSet({ voters }: Membership, ids: readonly number[]): boolean {
+  return voters.filter((id) => ids.includes(id)).length >= minBlockingSetSize(voters);
+}
+
+function changeUnderWay(reason: string): PolderError {
+  return new PolderError('ChangeUnderWay', `Cannot change the voters yet: ${reason}`);
 }

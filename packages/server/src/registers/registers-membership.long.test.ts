@@ -87,15 +87,57 @@ it('registers follow the cluster’s membership, and keep writes made at every l
   expect(await readStrong(restarted, 'strong')).toBe('newer');
 }, 240_000);
 
-it('a new member does not report keys as missing before it has fetched the registers', async () => {
+/** Creates a network that drops the registers' frames to the members for which `isBlocked` is true. */
+function createNetwork(isBlocked: (member: number) => boolean): LocalNetwork {
   const network = new LocalNetwork();
   const join = network.join.bind(network);
-  let mayFetch = false;
   network.join = (handshake, directoryId, onFrame) =>
     join(handshake, directoryId, (from, senderDirectoryId, frame, channel) => {
-      if (handshake.member !== 2 || channel !== CHANNELS.registers || mayFetch)
+      if (channel !== CHANNELS.registers || !isBlocked(handshake.member))
         onFrame(from, senderDirectoryId, frame, channel);
     });
+  return network;
+}
+
+it.each([
+  ['raft', 'running'],
+  ['raft', 'dead'],
+  ['paxos', 'running'],
+  ['paxos', 'dead'],
+] as const)(
+  'with %s, replacing a %s member waits until the registers survive another loss (REG22)',
+  async (consensus, state) => {
+    let mayFetch = false;
+    const options = { consensus, network: createNetwork((member) => member === 4 && !mayFetch) };
+    const members = [1, 2, 3].map((id) => ({ id, name: `m${id}` }));
+    await using m1 = await startMember({ ...options, name: 'm1', members });
+    await using m2 = await startMember({ ...options, name: 'm2', members });
+    await using m3 = await startMember({ ...options, name: 'm3', members });
+    await m1.registers.write('key', 'value', { level: 'strong', ...LONG_TIMEOUT });
+    await using m4 = await startMember({ ...options, name: 'm4', members: [{ name: 'm4', id: 4 }], join: true });
+    await m1.membership.add({ name: 'm4' }, LONG_TIMEOUT);
+    await expect.poll(() => isJoining(m4)).toBe(true);
+    if (state === 'dead') await m2.close();
+
+    await expect(m1.membership.replace('m2', 'm4', { timeoutMs: 1_500 })).rejects.toThrow();
+    expect(m1.membership.list().map(({ votes }) => votes)).toEqual([true, true, true, false]);
+    mayFetch = true;
+    // The leader may still be working on the first request.
+    await retryOn(
+      async () => {
+        if (m1.membership.list().length === 4) await m1.membership.replace('m2', 'm4', LONG_TIMEOUT);
+      },
+      ({ code }) => code === 'MemberNotFound' || code === 'Unknown',
+    );
+    await Promise.all([m2.close({ graceful: false }), m3.close({ graceful: false })]);
+    expect(await readStrong(m4, 'key')).toBe('value');
+  },
+  240_000,
+);
+
+it('a new member does not report keys as missing before it has fetched the registers', async () => {
+  let mayFetch = false;
+  const network = createNetwork((member) => member === 2 && !mayFetch);
   await using m1 = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1 }], network });
   await m1.registers.write('key', 'value', { level: 'strong' });
   await using m2 = await startMember({ name: 'm2', members: [{ name: 'm2', id: 2 }], network, join: true });

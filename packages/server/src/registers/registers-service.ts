@@ -3,7 +3,7 @@
  * fails, the rest of the member keeps running.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { findConfiguredMember, type Network } from '@polder/core';
+import { findConfiguredMember, type Network, type PolderError } from '@polder/core';
 import {
   getRetryTag,
   type HostStatus,
@@ -15,6 +15,7 @@ import { EXPIRY_RULES, findWriteOptionsProblem } from '@polder/core/registers/in
 import { CHANNELS } from '../base/channels.ts';
 import { asError } from '../base/errors.ts';
 import type { Host } from '../host/host.ts';
+import type { PlannedChange } from '../host/membership/membership-service.ts';
 import type { Exposition } from '../metrics/exposition.ts';
 import { recordSpanError, startRegisterSpan } from '../metrics/tracing.ts';
 import type { SectionSource } from '../storage/backup/backup.ts';
@@ -167,9 +168,9 @@ export class RegistersService {
     return this.#openingEngine !== null;
   }
 
-  /** Returns the reason why the cluster cannot yet shrink to `members`, or null if shrinking is safe. */
-  findRemovalBlocker(members: readonly number[]): string | null {
-    return this.#synchronizer.findRemovalBlocker(members);
+  /** Returns why a membership change must wait for the registers, or null if it is safe. */
+  findChangeBlocker(change: PlannedChange): PolderError | null {
+    return this.#synchronizer.findChangeBlocker(change);
   }
 
   /**

@@ -327,7 +327,7 @@ function startRegisters(
     initialMembers,
     space,
   });
-  host.membershipService.setRemovalGuard((next) => service.findRemovalBlocker(next));
+  host.membershipService.setChangeGuard((change) => service.findChangeBlocker(change));
   host.replacement.setRegistersFailureSource(() => service.failure);
   return service;
 }

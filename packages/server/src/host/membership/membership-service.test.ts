@@ -28,7 +28,7 @@ const REMOVE: MembershipRequest = { type: 'change', changes: [{ type: 'remove', 
 function createService(
   outcomes: (Rejection | 'changed' | null)[],
   role: DriverStatus['role'] = 'leader',
-  probe = (): Promise<Hello> => Promise.reject(new Error('unexpected probe')),
+  probe: (address: unknown, timeoutMs: number) => Promise<Hello> = () => Promise.reject(new Error('unexpected probe')),
   learners: readonly number[] = [],
 ) {
   const proposedChanges: (readonly MembershipChange[])[] = [];
@@ -87,11 +87,11 @@ describe('a membership change at the leader', () => {
     expect(await service.perform({ ...REMOVE, waits: true }, AbortSignal.timeout(5_000))).toBe(3);
   });
 
-  it('delays removals until the removal guard allows them, but promotes learners meanwhile', async () => {
+  it('delays removals until the guard allows them, but promotes learners meanwhile', async () => {
     const { service, proposedChanges } = createService(['changed', 'changed'], 'leader', undefined, [4]);
-    const guardResults = ['not yet', null];
-    service.setRemovalGuard((remainingIds) =>
-      remainingIds.join() === '1,2,4' ? (guardResults.shift() ?? null) : 'wrong members',
+    const guardResults = [new PolderError('ChangeUnderWay', 'not yet')];
+    service.setChangeGuard(({ members }) =>
+      members.some(({ id }) => id === 3) ? null : (guardResults.shift() ?? null),
     );
     const changes = [
       { type: 'promote', member: 4 },

@@ -52,6 +52,17 @@ export interface MembershipDriver {
   status(): DriverStatus;
 }
 
+/** A valid membership change that the leader is about to propose. */
+export interface PlannedChange {
+  /** The members once the change is complete. */
+  readonly members: Configuration['members'];
+  /** The leader, and the members that are connected to it. */
+  readonly connected: readonly number[];
+}
+
+/** Returns why a change must wait (`ChangeUnderWay` or `LearnerBehind`), or null. */
+type ChangeGuard = (change: PlannedChange) => PolderError | null;
+
 export interface MembershipServiceOptions {
   readonly clock: Clock;
   /** Schedules the automatic membership changes. Default: the clock, which never backs off. */
@@ -83,7 +94,7 @@ export class MembershipService {
   /** The background reconciler, or null if the membership is fixed. */
   readonly #reconciler: MembershipReconciler | null;
   #isStopped = false;
-  #removalGuard: (members: readonly number[]) => string | null = () => null;
+  #changeGuard: ChangeGuard = () => null;
 
   constructor(options: MembershipServiceOptions) {
     this.#options = options;
@@ -113,12 +124,9 @@ export class MembershipService {
     });
   }
 
-  /**
-   * Sets a guard for removals. The guard receives the members that would remain, and returns why the removal must wait,
-   * or null.
-   */
-  setRemovalGuard(guard: (members: readonly number[]) => string | null): void {
-    this.#removalGuard = guard;
+  /** Sets the guard that every promotion, demotion and removal must pass. */
+  setChangeGuard(guard: ChangeGuard): void {
+    this.#changeGuard = guard;
   }
 
   /**
@@ -219,23 +227,29 @@ export class MembershipService {
   }
 
   /**
-   * Makes all changes in one step if the removal guard allows. If the guard objects, makes only the promotions and
-   * throws `ChangeUnderWay`, so that the caller retries the removals. Only the leader calls this.
+   * Makes all changes in one step if the guard allows. Otherwise makes the promotions if it allows those, and throws the
+   * guard's error, so that the caller retries the rest. Only the leader calls this.
    */
   async changeInSteps(changes: readonly MembershipChange[], signal: AbortSignal): Promise<void> {
-    const { members } = this.#configuration();
-    const isRemoved = (id: number): boolean => changes.some((change) => change.type === 'remove' && change.id === id);
-    const remainingMembers = members.filter(({ id }) => !isRemoved(id));
-    if (remainingMembers.length === members.length) return this.#change(changes, signal);
-    const outstandingChanges = changes.filter(
-      ({ type, id }) => type !== 'promote' || !remainingMembers.some((m) => m.id === id && m.votes),
-    );
-    this.#validateChanges(outstandingChanges);
-    const waitReason = this.#removalGuard(remainingMembers.map(({ id }) => id));
-    const allowedChanges =
-      waitReason === null ? outstandingChanges : outstandingChanges.filter(({ type }) => type === 'promote');
-    if (allowedChanges.length > 0) await this.#change(allowedChanges, signal);
-    if (waitReason !== null) throw new PolderError('ChangeUnderWay', waitReason);
+    const hasSecondStep = changes.some(({ type }) => type !== 'promote');
+    const isDone = ({ type, id }: MembershipChange): boolean =>
+      type === 'promote' &&
+      findConfiguredMember(this.#configuration(), id)?.votes === true &&
+      changes.every((other) => other.type === 'promote' || other.id !== id);
+    const outstanding = hasSecondStep ? changes.filter((change) => !isDone(change)) : changes;
+    const blocker = this.#findBlocker(outstanding);
+    if (blocker === null) return this.#change(outstanding, signal);
+    const promotions = outstanding.filter(({ type }) => type === 'promote');
+    if (hasSecondStep && promotions.length > 0) await this.changeInSteps(promotions, signal);
+    throw blocker;
+  }
+
+  /** Asks the guard. Throws if the changes are invalid, because waiting would not help. */
+  #findBlocker(changes: readonly MembershipChange[]): PolderError | null {
+    this.#validateChanges(changes);
+    const { member, transport } = this.#options;
+    const members = applyChanges(this.#configuration(), changes).members.filter(({ leaves }) => !leaves);
+    return this.#changeGuard({ members, connected: [member, ...transport.reachable()] });
   }
 
   // ── changes ─────────────────────────────────────────────────────────────────────────────────────────────────

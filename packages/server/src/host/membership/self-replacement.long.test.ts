@@ -253,8 +253,20 @@ describe('a member with autoReplace', () => {
 
   it.concurrent('quarantines its old data directory instead of stopping as removed, even without a leader', async (context) => {
     const cluster = await bootstrap(context);
+    const clientPort = await freePort();
+    await cluster.stop('c');
+    cluster.start(
+      'c',
+      {},
+      cluster.initialMembers.map((each) => (each.name === 'c' ? { ...each, clientPort } : each)),
+    );
+    await cluster.expectVoters({ a: 1, b: 2, c: 3 });
     renameSync(cluster.path('c'), cluster.path('volume'));
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
+    // Only a member whose configuration is committed sends notices, so let the replacement's last change complete.
+    const scrape = async () => (await fetch(`${cluster.member('c').clientUrl}/metrics`)).text();
+    await context.expect.poll(scrape, POLL_OPTIONS).toContain('polder_replacement_phase{phase="recent"} 0');
+    await context.expect.poll(() => cluster.member('a').put('key', 'kept'), POLL_OPTIONS).toBeDefined();
     await cluster.stop('b');
     await cluster.wipe('c');
     await context.expect.poll(() => cluster.member('a').leader(), POLL_OPTIONS).toBeNull();
