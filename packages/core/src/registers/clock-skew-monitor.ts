@@ -8,7 +8,7 @@
  * A slow network widens the bounds but never makes a clock look wrong. A jump of this member's clock is noticed
  * immediately.
  */
-import { type FieldSerializer, json, map, record, SerializableState, varint } from '../consensus/codecs.ts';
+import { type FieldSerializer, json, list, map, record, SerializableState, varint } from '../consensus/codecs.ts';
 import type { ClockReadings } from './effects.ts';
 
 /** `trusted` if this member's wall clock may be used to timestamp writes. Otherwise the direction of its skew. */
@@ -25,6 +25,8 @@ interface OffsetBounds {
   readonly maxMs: number;
 }
 
+/** Requests are repeated faster than a slow link answers them, so this many are remembered for each peer. */
+const MAX_PENDING_REQUESTS = 32;
 const CLOCK_READINGS = record<ClockReadings>({ monotonicUs: varint, wallMs: varint });
 
 /**
@@ -35,7 +37,8 @@ export class ClockSkewMonitor extends SerializableState {
   #options: ClockSkewOptions;
   /** The members whose clocks are compared, or null for all members. */
   #voters: readonly number[] | null = null;
-  #requestSentAt = new Map<number, ClockReadings>();
+  /** When each peer's unanswered requests were sent, oldest first. */
+  #requestSentAt = new Map<number, ClockReadings[]>();
   #offsets = new Map<number, OffsetBounds>();
 
   constructor(options: ClockSkewOptions) {
@@ -53,7 +56,8 @@ export class ClockSkewMonitor extends SerializableState {
   }
 
   onRequestSent(peer: number, now: ClockReadings): void {
-    if (this.#voters === null || this.#voters.includes(peer)) this.#requestSentAt.set(peer, now);
+    if (this.#voters?.includes(peer) === false) return;
+    this.#requestSentAt.set(peer, [...(this.#requestSentAt.get(peer) ?? []), now].slice(-MAX_PENDING_REQUESTS));
   }
 
   /**
@@ -61,8 +65,11 @@ export class ClockSkewMonitor extends SerializableState {
    * handled that request.
    */
   onResponse(peer: number, requestWallMs: number, wallMs: number, now: ClockReadings): void {
-    const sentAt = this.#requestSentAt.get(peer);
-    if (sentAt?.wallMs !== requestWallMs) return;
+    const pending = this.#requestSentAt.get(peer) ?? [];
+    const sentAt = pending.find((each) => each.wallMs === requestWallMs);
+    if (sentAt === undefined) return;
+    // The response to an earlier request would replace this measurement with an older one.
+    pending.splice(0, pending.indexOf(sentAt) + 1);
     this.#offsets.set(peer, { minMs: wallMs - monotonicMs(now), maxMs: wallMs - monotonicMs(sentAt) });
   }
 
@@ -92,7 +99,7 @@ export class ClockSkewMonitor extends SerializableState {
   }
 
   serializeFields(field: FieldSerializer): void {
-    this.#requestSentAt = field(map(varint, CLOCK_READINGS), this.#requestSentAt);
+    this.#requestSentAt = field(map(varint, list(CLOCK_READINGS)), this.#requestSentAt);
     this.#offsets = new Map(field(json<[number, OffsetBounds][]>(), [...this.#offsets]));
   }
 }

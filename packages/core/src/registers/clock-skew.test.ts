@@ -115,7 +115,7 @@ describe('the comparison of wall clocks', () => {
     expect(clockSkew.stateAt(now)).toBe('trusted');
   });
 
-  it('ignores a delayed response to an earlier probe (REG10)', () => {
+  it('matches a delayed response with its own probe (REG10)', () => {
     const clockSkew = new ClockSkewMonitor({ majority: 2, maxDriftMs: 500 });
     const timeAt = (ms: number) => ({ monotonicUs: ms * 1_000, wallMs: 1_000_000 + ms });
     for (const peer of [2, 3]) {
