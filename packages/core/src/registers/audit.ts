@@ -107,7 +107,7 @@ export class Audit extends SerializableState {
 
   /** Every tombstone that is collected here now has reached the peer, so its next page has nothing that they replaced. */
   #listingAfter(after: string | null): PeerAudit['listing'] {
-    return { after, round: this.#context.now.wallMs, collected: this.#context.store.collectedThrough };
+    return { after, round: this.#context.nextCorrelationId(), collected: this.#context.store.collectedThrough };
   }
 
   onListed(from: number, { round, page }: Extract<RegisterMessage, { type: 'listed' }>): void {

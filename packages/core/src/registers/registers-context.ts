@@ -42,6 +42,9 @@ import { REGISTER_RULES, type RegisterRules } from './rules.ts';
 import { Store } from './store.ts';
 import { formatOrigin, isExpired, type Tag, type Version } from './version.ts';
 
+const CORRELATION_IDS_PER_BOOT = 2 ** 32;
+const CORRELATION_IDS_PER_MS = 2 ** 10;
+
 /** What to do after a record is durable and applied. */
 export type Continuation =
   | { readonly type: 'nothing' }
@@ -162,6 +165,7 @@ export class RegistersContext extends SerializableState {
   #lastWriteSequence: WriteSequenceNumber = 0;
   #pendingRecords: PendingRecord[] = [];
   #lastDotSequence = 0;
+  #correlationIdCount = 0;
   /** Whether the log may lack this member's last dots, and none has been used since the start. */
   #expectsLostDots = false;
   /** For each key, the latest timestamp among this member's versions that are still being logged. */
@@ -366,6 +370,16 @@ export class RegistersContext extends SerializableState {
     });
   }
 
+  /**
+   * Returns an ID for a request, which the reply echoes. A late reply must not match a request of a later process. The
+   * boot number repeats if the log loses its tail, and the clock can be set back, so the IDs depend on both.
+   */
+  nextCorrelationId(): number {
+    const firstId = this.boot * CORRELATION_IDS_PER_BOOT + Math.floor(this.startWallMs) * CORRELATION_IDS_PER_MS;
+    // The modulus keeps the IDs safe integers, whatever the clock shows.
+    return (firstId % 2 ** 52) + ++this.#correlationIdCount;
+  }
+
   respond(id: number, outcome: RegisterOutcome): void {
     this.#outbox.put({ type: 'answer', id, outcome, after: 0 });
   }
@@ -559,6 +573,7 @@ export class RegistersContext extends SerializableState {
     this.#lastWriteSequence = field(varint, this.#lastWriteSequence);
     this.#pendingRecords = field(list(PENDING_RECORD_CODEC), this.#pendingRecords);
     this.#lastDotSequence = field(varint, this.#lastDotSequence);
+    this.#correlationIdCount = field(varint, this.#correlationIdCount);
     this.#expectsLostDots = field(bool, this.#expectsLostDots);
     this.#issuedTimes = new Map(field(json<[string, HybridTime][]>(), [...this.#issuedTimes]));
   }

@@ -74,7 +74,7 @@ export class SuspectLog extends SerializableState {
   /** Called with the last page of a pull, once this member has fetched everything from the peer. */
   onFetched(from: number, { vector, joined }: Extract<RegisterMessage, { type: 'delta' }>): void {
     if (!this.#context.store.isSuspect || vector === null || this.#comparisons.has(from)) return;
-    const round = this.#context.now.wallMs;
+    const round = this.#context.nextCorrelationId();
     this.#comparisons.set(from, { vector, votes: joined === 'now', round, afterKey: null, isDone: false });
     this.#nextRetryUs = 0;
   }
@@ -111,7 +111,11 @@ export class SuspectLog extends SerializableState {
       ...deletedVersions.map((version) => this.#createTombstone(version)),
     ];
     this.#context.installMissing(versions, this.#onDurable);
-    Object.assign(comparison, { round: round + 1, afterKey: lastKey, isDone: lastKey === null });
+    Object.assign(comparison, {
+      round: this.#context.nextCorrelationId(),
+      afterKey: lastKey,
+      isDone: lastKey === null,
+    });
     this.#requestPage(from, comparison);
     this.#finishIfDone();
   }
