@@ -45,7 +45,7 @@ export class VirtualClock {
   }
 }
 
-class Simulation {
+export class Simulation {
   clock = new VirtualClock();
   trace = [];
   isFaulty = true;

@@ -5,6 +5,7 @@
 import type { SessionTable } from '@polder/core';
 import { OperationError } from '../../base/errors.ts';
 import { sleep } from '../../base/waiting.ts';
+import type { CallOptions } from '../../host/calls.ts';
 import { NEW_INCARNATION_COMMAND } from '../machine/commands.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import type { PageChanges } from '../pages/shadow.ts';
@@ -25,8 +26,11 @@ const MAX_CHANGED_BYTES = 256 * 1024 * 1024;
 const MAX_BATCHES_PER_HOLD = 8;
 /** After this time, a holder starts no further batch. */
 const HOLD_BUDGET_MS = 500;
-/** A follower that needs longer to catch up gives up the lock, and asks again once it has caught up. */
-const CATCH_UP_TIMEOUT_MS = 2_000;
+/**
+ * A follower gives up the lock if catching up takes this much longer than the last time, and asks again once it has
+ * caught up. A fixed limit would never let it write over a slow link.
+ */
+const CATCH_UP_MARGIN_MS = 2_000;
 const RETRY_MS = 100;
 /** A leader transfers leadership after this many consecutive batches have failed. */
 const MAX_FAILURES = 10;
@@ -39,6 +43,7 @@ export class BatchExecutor {
   #runner: TransactionRunner | null = null;
   #isRunning = false;
   #consecutiveFailures = 0;
+  #lastCatchUpMs = 0;
 
   constructor(member: WritingMember, lock: WriteLock) {
     this.#member = member;
@@ -67,7 +72,7 @@ export class BatchExecutor {
     const { shadow } = machine;
     try {
       this.calls.incarnation ||= (await member.propose(NEW_INCARNATION_COMMAND)).index;
-      if (mayLag) await member.readBarrier();
+      if (mayLag) await this.#catchUp();
       await this.#lock.catchUpIfIdle(shadow);
       await this.#lock.withLock(member.closeSignal, () => this.#runBatches(machine));
       return true;
@@ -80,9 +85,17 @@ export class BatchExecutor {
     }
   }
 
+  async #catchUp(options?: CallOptions): Promise<void> {
+    const { clock } = this.#member;
+    const startMs = clock.nowMs();
+    await this.#member.readBarrier(options);
+    this.#lastCatchUpMs = Math.ceil(clock.nowMs() - startMs);
+  }
+
   /** Runs under the lock. Returns false if a batch must run again. */
   async #runBatches(machine: SqliteMachine): Promise<boolean> {
-    if (this.#member.leader !== this.#member.id) await this.#member.readBarrier({ timeoutMs: CATCH_UP_TIMEOUT_MS });
+    if (this.#member.leader !== this.#member.id)
+      await this.#catchUp({ timeoutMs: this.#lastCatchUpMs + CATCH_UP_MARGIN_MS });
     const deadlineMs = this.#member.clock.nowMs() + HOLD_BUDGET_MS;
     for (
       let count = 0;

@@ -1,10 +1,10 @@
 /** Calls, batches and the write lock. The fake database is one page, which lists the calls that took effect. */
 import { DatabaseSync } from 'node:sqlite';
 import { SessionTable } from '@polder/core';
-import { expect, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { rejectionError } from '../../base/errors.ts';
-import { sleep, Waiters } from '../../base/waiting.ts';
-import { testScenario } from '../../testing/simulation.test-support.ts';
+import { raceDeadline, sleep, Waiters } from '../../base/waiting.ts';
+import { Simulation, testScenario } from '../../testing/simulation.test-support.ts';
 import { BatchApplier } from '../machine/batches.ts';
 import { commandType } from '../machine/commands.ts';
 import { PendingTransactions } from './calls.ts';
@@ -175,3 +175,18 @@ testScenario('each call takes effect once despite lost messages, leader changes 
   ['answers with the last run', answerWithLastRun, 'the result is that of the applied run'],
   ['never expires the lock', () => vi.spyOn(LockGrantor.prototype, 'expire').mockReturnValue(), 'calls complete'],
 ]);
+
+it.each([1_200, 3_000])('a follower writes although a round trip takes %i ms', async (roundTripMs) => {
+  const simulation = new Simulation(1);
+  const { clock } = simulation;
+  simulation.isFaulty = false;
+  simulation.send = (deliver) => clock.after(roundTripMs / 2, deliver);
+  const cluster = { log: [], members: [] };
+  cluster.members = [1, 2].map((id) => new Member(id, simulation, cluster));
+  const [, follower] = cluster.members;
+  follower.readBarrier = (options = {}) => raceDeadline(clock, options, sleep(clock, roundTripMs));
+  const run = (sql) => sql.prepare("update effects set list = 'written'").run().changes;
+  const result = follower.router.pendingCalls.call(run, {}).catch(({ code }) => code);
+  await clock.advance(31_000);
+  expect(await result).toBe(1);
+});
