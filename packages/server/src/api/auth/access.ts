@@ -35,7 +35,7 @@ export interface Requester {
  * user's password was set, and that index is never 0.
  */
 const UNKNOWN_CALLER: Caller = { user: '?', since: 0 };
-const CATCH_UP_TIMEOUT_MS = 2_000;
+const LEADERLESS_CATCH_UP_MS = 2_000;
 /**
  * Timeout of a password check. Passwords are checked sequentially, so a hundred concurrent logins take several seconds.
  */
@@ -178,9 +178,13 @@ export class AccessControl {
     return this.#tokens.findCaller(this.#host.nowUs(), token) ?? UNKNOWN_CALLER;
   }
 
-  /** Waits briefly for a linearizable read barrier, so that this member's state is up to date. Ignores failures. */
+  /**
+   * Waits for a linearizable read barrier, so that this member's state is up to date. Ignores failures. With a leader
+   * it waits as long as any read, or else a slow member would reject every new token.
+   */
   #catchUp(): Promise<void> {
-    return this.#services.store.readBarrier({ timeoutMs: CATCH_UP_TIMEOUT_MS }).catch(() => undefined);
+    const options = this.#host.status().leader === 0 ? { timeoutMs: LEADERLESS_CATCH_UP_MS } : {};
+    return this.#services.store.readBarrier(options).catch(() => undefined);
   }
 
   servicesFor(caller: Caller): Services {

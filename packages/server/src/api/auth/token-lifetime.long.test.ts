@@ -1,6 +1,7 @@
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
+import { LocalNetwork } from '../../host/local-network.ts';
 import { Client, enableAuth } from '../../testing/client.ts';
 
 const INVALID_TOKEN = { code: 16, message: 'etcdserver: invalid auth token' };
@@ -41,4 +42,21 @@ test.each([1, '1s'])('an unused token expires after an authTokenTtl of %j', asyn
     return [seconds + 2, nanoseconds];
   });
   await expect(client.get('a')).rejects.toMatchObject(INVALID_TOKEN);
+});
+
+test('a member that is three seconds behind its leader accepts a new token', async () => {
+  const network = new LocalNetwork();
+  const options = (id: number) => ({
+    name: `m${id}`,
+    members: [{ name: `m${id}`, id, clientPort: 0 }],
+    network,
+    timing: { electionTimeoutUs: 10_000_000, proposalTimeoutUs: 30_000_000 },
+  });
+  await using leader = await startMember(options(1));
+  await using learner = await startMember({ ...options(2), join: true });
+  await leader.membership.add({ name: 'm2' }, { timeoutMs: 60_000 });
+  await (await connect(learner, await issueToken(leader))).get('a');
+  network.setConditions({ delay: '3s' });
+  const client = await connect(learner, await (await connect(leader)).login('ann', 'ann'));
+  await expect(client.get('a').then(() => 'accepted')).resolves.toBe('accepted');
 });
