@@ -236,6 +236,24 @@ describe('members with different code', () => {
     expect(await healthyMember.read(({ total }) => total)).toBe(1);
   });
 
+  it('the divergence is detected under load, although a round trip is longer than the interval', async () => {
+    const network = new LocalNetwork();
+    const { members } = await startCounters((name) => ({
+      stateMachine: counterFactory(name === 'c' ? 2 : 1),
+      compareStatesMs: 10,
+      network,
+    }));
+    const healthyMember = members.find(({ name }) => name !== 'c') as Counter;
+    let hasDiverged = false;
+    healthyMember.events.on('diverged', () => (hasDiverged = true));
+    network.setConditions({ delay: 40 });
+    const proposeAndCheck = () => {
+      healthyMember.propose({ add: 1 }).catch(() => undefined);
+      return hasDiverged;
+    };
+    await expect.poll(proposeAndCheck, { interval: 5, timeout: 30_000 }).toBe(true);
+  });
+
   /** Lets the members compare their states several times. Returns the error that stopped a member, or null. */
   async function runComparisons({ leader, members }: Cluster<Counter>): Promise<Error | null> {
     let error: Error | null = null;

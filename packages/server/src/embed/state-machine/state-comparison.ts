@@ -27,6 +27,8 @@ const MAX_COST_FRACTION = 0.01;
  */
 const MAX_STATE_BYTES = 16 * 1024 * 1024;
 const DEFAULT_INTERVAL_MS = 5_000;
+/** A new round discards the digests of the last one, so the leader first waits this long for those that are missing. */
+const ROUND_TIMEOUT_MS = 10_000;
 /**
  * A no-op command: it ends client session 0. That session never exists, because a session's id is the log index at
  * which it was opened.
@@ -89,6 +91,9 @@ export class StateComparison {
   #hasReportedDivergence = false;
   #hasWarned = false;
   #nextRoundAtMs = 0;
+  /** The peers that have not answered the round that this member started. */
+  #awaitedPeers = new Set<number>();
+  #roundDeadlineMs = 0;
   readonly #warnOnce = createWarnOnce();
 
   /** If `intervalMs` is undefined, states are compared every 5 s, as long as they are small. */
@@ -112,6 +117,10 @@ export class StateComparison {
     const { role, appliedIndex, lastIndex } = this.#host.status();
     if (role !== 'leader' || appliedIndex <= this.#roundIndex || performance.now() < this.#nextRoundAtMs) return;
     if (this.#host.clusterMembers.members.length < 2 || this.#machine.isLargerThan(this.#maxStateBytes)) return;
+    const connected = this.#host.links.reachable();
+    if (performance.now() < this.#roundDeadlineMs && connected.some((id) => this.#awaitedPeers.has(id))) return;
+    this.#awaitedPeers = new Set(connected.filter((id) => this.#host.clusterMembers.byId(id) !== undefined));
+    this.#roundDeadlineMs = performance.now() + ROUND_TIMEOUT_MS;
     this.#broadcast({ index: lastIndex + 1, legacy: null, exact: null });
     this.#joinRound(lastIndex + 1);
     this.#host.requests.propose(NO_OP).catch(() => undefined);
@@ -172,6 +181,7 @@ export class StateComparison {
     const frame = readFrame(bytes);
     if (frame === null) return;
     this.#joinRound(frame.index);
+    if (frame.index === this.#roundIndex) this.#awaitedPeers.delete(from);
     // Another version of the program may store the same state in another form.
     const isSameVersion = frame.version === this.#machine.rules.supported;
     if ((frame.exact ?? frame.legacy) !== null && frame.index === this.#roundIndex && isSameVersion)
