@@ -81,6 +81,21 @@ describe('a membership change at the leader', () => {
     expect(proposedChanges).toHaveLength(3);
   });
 
+  it('leaves the waiting to the member that forwarded the request, which knows the deadline', async () => {
+    const { service } = createService(['ChangeUnderWay', 'changed']);
+    await expect(service.perform(REMOVE, AbortSignal.timeout(5_000), true)).rejects.toMatchObject({
+      code: 'ChangeUnderWay',
+    });
+  });
+
+  it('adds a member whose handshake takes three seconds', async () => {
+    const { service } = createService(['changed'], 'leader', async (_, timeoutMs) => {
+      if (timeoutMs <= 3_000) throw new PolderError('NotReachable', 'no answer');
+      return hello(4);
+    });
+    expect(await service.perform({ type: 'add', host: 'h', port: 4 }, AbortSignal.timeout(5_000))).toBe(4);
+  });
+
   it('waits for a learner to catch up only if requested', async () => {
     const { service } = createService(['LearnerBehind', 'LearnerBehind', 'changed']);
     await expect(service.perform(REMOVE, AbortSignal.timeout(5_000))).rejects.toMatchObject({ code: 'LearnerBehind' });

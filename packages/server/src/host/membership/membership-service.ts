@@ -21,6 +21,7 @@ import {
 import { type Clock } from '../../base/clock.ts';
 import type { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { sleep } from '../../base/waiting.ts';
+import { HANDSHAKE_TIMEOUT_MS } from '../../transport/connection.ts';
 import type { Hello } from '../../transport/handshake.ts';
 import type { TransportLogger } from '../../transport/logger.ts';
 import {
@@ -36,7 +37,8 @@ import { Relay, type RelayOptions } from './relay.ts';
 import type { MemberChangeById, MembershipRequest } from './request.ts';
 
 const RETRY_DELAY_MS = 25;
-const PROBE_TIMEOUT_MS = 2_000;
+/** Timeout of a probe without whose answer the request still succeeds, because the reconciler does the rest. */
+const OPTIONAL_PROBE_TIMEOUT_MS = 2_000;
 
 type AddRequest = Extract<MembershipRequest, { type: 'add' }>;
 type Address = Pick<AddRequest, 'host' | 'port'>;
@@ -131,15 +133,17 @@ export class MembershipService {
 
   /**
    * Resolves with the id of the changed member, or of the new leader. If `isForwarded`, the request came from another
-   * member and is not forwarded again.
+   * member and is not forwarded again. That member also does the retrying, so that waiting does not use up the time
+   * that the relay allows for the change itself.
    */
   async perform(request: MembershipRequest, signal: AbortSignal, isForwarded = false): Promise<number> {
+    if (isForwarded) return this.#attempt(request, signal, isForwarded);
     for (;;) {
       try {
         return await this.#attempt(request, signal, isForwarded);
       } catch (error) {
         const code = error instanceof PolderError ? error.code : '';
-        const isRetryable = code === 'ChangeUnderWay' || code === 'NoLeader' || (code === 'NotLeader' && !isForwarded);
+        const isRetryable = code === 'ChangeUnderWay' || code === 'NoLeader' || code === 'NotLeader';
         const waitsForLearner = code === 'LearnerBehind' && request.type === 'change' && request.waits;
         if (
           (!isRetryable && !waitsForLearner) ||
@@ -275,7 +279,8 @@ export class MembershipService {
   }
 
   async #add({ host, port, keepsPlaceFor: reservedRole }: AddRequest, signal: AbortSignal): Promise<number> {
-    const hello = await this.#options.transport.probe({ host, port }, PROBE_TIMEOUT_MS).catch((error: unknown) => {
+    const timeoutMs = reservedRole === undefined ? HANDSHAKE_TIMEOUT_MS : OPTIONAL_PROBE_TIMEOUT_MS;
+    const hello = await this.#options.transport.probe({ host, port }, timeoutMs).catch((error: unknown) => {
       if (!(error instanceof PolderError && error.code === 'NotReachable')) throw error;
       if (reservedRole !== undefined) return null;
       const remedy = `If it is not running yet, start it with --join and the number ${this.#configuration().nextMember}.`;
@@ -383,7 +388,7 @@ export class MembershipService {
   async #probeAddress(id: number, host: string, port: number): Promise<MemberContext | null> {
     const { member, clusterMembers, transport } = this.#options;
     if (id === member) return clusterMembers.findInOptions(id) ?? null;
-    const hello = await transport.probe({ host, port }, PROBE_TIMEOUT_MS).catch(() => null);
+    const hello = await transport.probe({ host, port }, OPTIONAL_PROBE_TIMEOUT_MS).catch(() => null);
     return hello?.member === id ? hello.about : null;
   }
 

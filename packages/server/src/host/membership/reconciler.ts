@@ -12,6 +12,7 @@ import { type DriverStatus, isUnclaimed, PolderError } from '@polder/core';
 import { type Cancel, type Clock } from '../../base/clock.ts';
 import type { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { withDeadline } from '../../base/waiting.ts';
+import { HANDSHAKE_TIMEOUT_MS } from '../../transport/connection.ts';
 import type { Hello } from '../../transport/handshake.ts';
 import type { TransportLogger } from '../../transport/logger.ts';
 import { hasVoterMark } from '../../transport/member-context.ts';
@@ -20,7 +21,6 @@ import type { ClusterMember, ClusterMembers } from './cluster-members.ts';
 import type { MembershipRequest } from './request.ts';
 
 const CHECK_INTERVAL_MS = 1_000;
-const PROBE_TIMEOUT_MS = 2_000;
 const STEP_TIMEOUT_MS = 30_000;
 const READDRESS_INTERVAL_MS = 5_000;
 /**
@@ -127,7 +127,8 @@ export class MembershipReconciler {
     const { actual, configured } = addressMismatch;
     // Do not replace a routable address with a loopback address, which peers could not reach.
     if (configured !== null && isLoopback(actual.host) && !isLoopback(configured.host)) return;
-    const hello = configured === null ? null : await transport.probe(configured, PROBE_TIMEOUT_MS).catch(() => null);
+    const hello =
+      configured === null ? null : await transport.probe(configured, HANDSHAKE_TIMEOUT_MS).catch(() => null);
     if (hello?.member === member) return;
     const client = { host: ownEntry.clientHost || actual.host, port: ownEntry.clientPort };
     try {
@@ -142,7 +143,7 @@ export class MembershipReconciler {
     const { transport, claim, logger } = this.#options;
     const { id, peerHost: host, peerPort: port } = slot;
     try {
-      const hello = await transport.probe({ host, port }, PROBE_TIMEOUT_MS);
+      const hello = await transport.probe({ host, port }, HANDSHAKE_TIMEOUT_MS);
       await this.#runStep((signal) => claim(slot, hello, signal));
       logger.info({ peer: id }, `${hello.about.name} has started and claimed the slot reserved for member ${id}`);
     } catch (error) {

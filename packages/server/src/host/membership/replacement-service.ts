@@ -16,6 +16,7 @@ import {
 import type { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
+import { HANDSHAKE_TIMEOUT_MS } from '../../transport/connection.ts';
 import { RateLimitedLogger } from '../../transport/logger.ts';
 import { encodeMemberContext, hasVoterMark, withVoterMark } from '../../transport/member-context.ts';
 import type { MemberEnvironment } from '../options.ts';
@@ -32,7 +33,6 @@ import {
 
 const CHECK_INTERVAL_MS = 250;
 const PROBE_INTERVAL_MS = 1_000;
-const PROBE_TIMEOUT_MS = 2_000;
 const CHANGE_TIMEOUT_MS = 10_000;
 /** Codes with which the registers report that their files are gone, or older than what peers have seen. */
 const REGISTERS_LOST = ['DirectoryLost', 'LostEntries'];
@@ -183,7 +183,7 @@ export class ReplacementService {
       { host: peerHost, port: peerPort },
       name,
       notice,
-      PROBE_TIMEOUT_MS,
+      HANDSHAKE_TIMEOUT_MS,
     );
     if (
       hello !== null &&
