@@ -13,10 +13,12 @@ import {
   type RegisterTiming,
 } from '@polder/core/registers';
 import { asError } from '../base/errors.ts';
+import { raceDeadline } from '../base/waiting.ts';
 import type { Host } from '../host/host.ts';
 import type { MemberEnvironment } from '../host/options.ts';
 import { RealWorld } from '../host/world/real-world.ts';
 import { FileDisk } from '../storage/disk/file-disk.ts';
+import { type DiskShortage, ShortageRetrier } from '../storage/disk/shortage-retrier.ts';
 import { REGISTERS_DIRECTORY } from '../storage/disk/state-kind.ts';
 import { MemoryDisk, type MemoryVolume } from '../storage/memory-disk.ts';
 import { MeasuredDisk } from './measured-disk.ts';
@@ -42,6 +44,10 @@ export interface EngineOptions extends RegistersSettings, Pick<MemberEnvironment
   readonly onResponse: (id: number, outcome: RegisterOutcome) => void;
   /** Called after a fatal error. The engine must then be stopped. */
   readonly onFailure: (error: Error) => void;
+  /** Called each time that the disk waits for space, descriptors or memory. */
+  readonly onShortage: (shortage: DiskShortage) => void;
+  /** Aborts `open`. */
+  readonly signal: AbortSignal;
   readonly volume?: MemoryVolume | undefined;
 }
 
@@ -89,29 +95,33 @@ export class RegistersEngine {
     });
   }
 
-  /** Resolves once the log has been read. Throws `CorruptLog`, `DiskError`, and the errors of `FileDisk.open`. */
+  /**
+   * Resolves once the log has been read, and waits during a shortage. Throws `Aborted`, `CorruptLog`, `DiskError`, and
+   * the errors of `FileDisk.open`.
+   */
   static async open(memberHost: MemberHost, options: EngineOptions): Promise<RegistersEngine> {
-    const { dataDirectory, cluster, self, logger } = memberHost.options;
-    const { fileSystem } = options;
+    const { dataDirectory, cluster, self, logger, clock } = memberHost.options;
+    const { fileSystem, signal, onShortage } = options;
     const owner = { cluster, member: self.name, ...(fileSystem === undefined ? {} : { fileSystem }) };
+    const retrier = new ShortageRetrier(signal, { logger, onShortage });
     const disk =
       dataDirectory === undefined
         ? new MemoryDisk(options.volume)
-        : await FileDisk.open(join(dataDirectory, REGISTERS_DIRECTORY), owner);
+        : await retrier.run(() => FileDisk.open(join(dataDirectory, REGISTERS_DIRECTORY), owner), true);
+    disk.waitWhenFull({ logger, onShortage });
     const engine = await RegistersEngine.#create(disk, memberHost, options);
     const opened = new Promise<Error | null>((resolve) => {
       engine.#onOpened = resolve;
     });
     engine.#world.dispatch(() => engine.#registersHost.start());
-    const logProgress = (): void => logger.info({ keys: engine.status().records }, "reading the registers' log");
+    const logProgress = (): void => {
+      if (disk.shortage === null) logger.info({ keys: engine.status().records }, "reading the registers' log");
+    };
     const progressTimer = setInterval(logProgress, PROGRESS_INTERVAL_MS);
-    const error = await opened;
+    const error = await raceDeadline(clock, { signal }, opened, (aborted) => aborted);
     clearInterval(progressTimer);
     engine.#onOpened = null;
-    if (error === null) {
-      disk.waitWhenFull({ logger });
-      return engine;
-    }
+    if (error === null) return engine;
     await engine.stop();
     throw error;
   }

@@ -39,15 +39,15 @@ async function scrapeMetrics(member: Member): Promise<(name: string, labels?: Re
 }
 
 /** Wraps the real file system so that `beforeWrite` runs before each write or sync of the registers' files. */
-function hookedFileSystem(beforeWrite: () => Promise<void>): FileSystem {
+function hookedFileSystem(beforeWrite: (syscall: string) => Promise<void>): FileSystem {
   return {
     ...realFileSystem,
     open: async (path, mode) => {
       const file = await realFileSystem.open(path, mode);
       if (!path.includes(`${sep}registers${sep}`)) return file;
       return {
-        write: (...args) => beforeWrite().then(() => file.write(...args)),
-        datasync: () => beforeWrite().then(() => file.datasync()),
+        write: (...args) => beforeWrite('write').then(() => file.write(...args)),
+        datasync: () => beforeWrite('fdatasync').then(() => file.datasync()),
         read: (...args) => file.read(...args),
         sync: () => file.sync(),
         stat: () => file.stat(),
@@ -95,6 +95,24 @@ describe('a failure of the registers does not affect the replicated store', () =
     await expect.poll(async () => (await fetchPage(member, '/readyz/registers')).status).toBe(200);
     await member.registers.write('k', 'v', { level: 'strong' });
     expect((await scrapeMetrics(member))('polder_registers_failed')).toBe(0);
+  });
+
+  it('a member starts and closes while the registers’ log waits for space, and the log opens later', async () => {
+    let isFull = false;
+    const fileSystem = hookedFileSystem(async (syscall) => {
+      if (isFull && syscall === 'write') throw Object.assign(new Error('write failed'), { code: 'ENOSPC', syscall });
+    });
+    const members = await loopbackMembers(1);
+    const start = () => startRegistersMember(directory, members, 'm1', {}, { fileSystem });
+    const first = await start();
+    await first.registers.write('k', 'v', { level: 'strong' });
+    await first.close();
+    isFull = true;
+    await (await start()).close();
+    const member = await start();
+    await expectStoreUpAndRegistersDown(member);
+    isFull = false;
+    await expect.poll(() => member.registers.status()).toMatchObject({ state: 'ready', records: 1 });
   });
 
   it('the store works when the registers’ disk fails, and requests in flight have an unknown outcome', async () => {

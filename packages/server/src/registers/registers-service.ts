@@ -28,7 +28,6 @@ import { RegisterMetrics } from './metrics.ts';
 import { formatTag } from './tag.ts';
 
 const POLL_INTERVAL_MS = 20;
-const REOPEN_DELAY_MS = 500;
 /** Maximum number of requests held until a new member's registers are ready. Further requests fail immediately. */
 const MAX_HELD_REQUESTS = 1_024;
 
@@ -40,6 +39,15 @@ interface PendingRequest {
   readonly reject: (error: RegisterError) => void;
 }
 
+/** One opening of the registers, which lasts until they are closed. */
+interface Opening {
+  /** Resolves with null if the engine could not open. */
+  readonly engine: Promise<RegistersEngine | null>;
+  /** Resolves once the disk has to wait. */
+  readonly firstShortage: Promise<void>;
+  readonly controller: AbortController;
+}
+
 export type ClusterMemberHost = MemberHost &
   ClusterView &
   Pick<Host<never, never, never, never>, 'admission' | 'addressesOf'>;
@@ -48,11 +56,6 @@ export interface ServiceOptions extends Pick<EngineOptions, 'buckets' | 'initial
   /** The initial members, if this member is one of them, or null if it joined the cluster later. */
   readonly initialMembers: readonly number[] | null;
   readonly space: MemberSpace;
-}
-
-/** Whether an operation that failed with this error may succeed later. */
-function isShortageError(error: unknown): boolean {
-  return ['DiskFull', 'OutOfResources'].includes(Object(error).code);
 }
 
 /**
@@ -70,6 +73,11 @@ export function findInitialMembers(member: ClusterMemberHost): readonly number[]
   return initialMembers.includes(options.self.id) ? initialMembers : null;
 }
 
+async function stopEngine(opening: Opening | null): Promise<void> {
+  opening?.controller.abort();
+  await (await opening?.engine)?.stop();
+}
+
 export class RegistersService {
   readonly metrics = new RegisterMetrics();
   readonly #memberHost: ClusterMemberHost;
@@ -82,8 +90,10 @@ export class RegistersService {
   #heldRequestCount = 0;
   #isStopped = false;
   #engine: RegistersEngine | null = null;
-  /** Resolves when the engine is open. The field is null while this member has no registers. */
-  #openingEngine: Promise<RegistersEngine | null> | null = null;
+  /** Null while this member has no registers. */
+  #opening: Opening | null = null;
+  /** The shortage that has delayed the opening. The registers count as failed until they are open. */
+  #openingShortage: Error | null = null;
   #failure: Error | null = null;
   #hasData = false;
 
@@ -95,7 +105,7 @@ export class RegistersService {
     this.#synchronizer = new MembershipSynchronizer(memberHost, memberHost.options.self.id, {
       status: () => this.status(),
       changeMembership: (membership) => this.#engine?.changeMembership(membership),
-      open: (initialMembers) => void this.#open(initialMembers),
+      open: (initialMembers) => this.#open(initialMembers),
       setRulesVersion: (version) => this.#engine?.setRulesVersion(version),
       close: () => void this.#closeUntilAdded(),
     });
@@ -104,26 +114,28 @@ export class RegistersService {
   /** Begins to read the registers' log. Requests are held until it has been read. */
   static start(memberHost: ClusterMemberHost, { initialMembers, ...options }: ServiceOptions): RegistersService {
     const service = new RegistersService(memberHost, options);
-    // The member may stop while the engine is opening, so let the engine finish opening before it is stopped.
     memberHost.onClose(async () => {
       service.#stop();
-      await (await service.#openingEngine)?.stop();
+      await stopEngine(service.#opening);
     });
-    if (initialMembers !== null) void service.#open(memberHost.machine.registers?.first ?? initialMembers);
+    if (initialMembers !== null) service.#open(memberHost.machine.registers?.first ?? initialMembers);
     service.#synchronizer.check();
     return service;
   }
 
-  /** Resolves once the registers' log has been read, or once reading it has failed; see `failure`. */
+  /** Resolves once the registers' log has been read, or once reading it has failed or met a shortage; see `failure`. */
   async waitUntilOpen(): Promise<void> {
-    await this.#openingEngine;
+    await Promise.race([this.#opening?.engine, this.#opening?.firstShortage]);
   }
 
-  /** Opens the registers, unless they are already open. During a shortage they count as failed, and it keeps trying. */
-  async #open(initialMembers: readonly number[]): Promise<void> {
-    if (this.#openingEngine !== null || this.#isStopped) return;
+  /** Opens the registers, unless they are already open. */
+  #open(initialMembers: readonly number[]): void {
+    if (this.#opening !== null || this.#isStopped) return;
     const { space: _, ...options } = this.#options;
-    const opening = RegistersEngine.open(this.#memberHost, {
+    const controller = new AbortController();
+    const { signal } = controller;
+    const firstShortage = Promise.withResolvers<void>();
+    const engine = RegistersEngine.open(this.#memberHost, {
       ...options,
       initialMembers,
       rulesVersion: this.#memberHost.machine.rules.agreed,
@@ -131,24 +143,22 @@ export class RegistersService {
       network: this.#network,
       onResponse: (id, outcome) => this.#onResponse(id, outcome),
       onFailure: (error) => this.#fail(error),
-    }).catch((error: unknown) => {
-      // A lasting error replaces a shortage as the reported cause.
-      if (isShortageError(this.#failure) && !isShortageError(error)) this.#failure = null;
-      this.#fail(asError(error));
-      return null;
-    });
-    this.#openingEngine = opening;
-    this.#engine = await opening;
-    if (!isShortageError(this.#failure)) return;
-    if (this.#engine !== null) {
-      this.#failure = null;
-      this.#memberHost.options.logger.info('the registers have opened, and no longer count as failed');
-      return;
-    }
-    await sleep(REOPEN_DELAY_MS, undefined, { ref: false });
-    if (this.#openingEngine !== opening) return;
-    this.#openingEngine = null;
-    void this.#open(initialMembers);
+      onShortage: ({ reason }) => {
+        if (this.#engine === null) this.#openingShortage = new Error(reason);
+        firstShortage.resolve();
+      },
+      signal,
+    })
+      .catch((error: unknown) => {
+        if (!signal.aborted) this.#fail(asError(error));
+        return null;
+      })
+      .then((opened) => {
+        this.#openingShortage = null;
+        if (!signal.aborted) this.#engine = opened;
+        return opened;
+      });
+    this.#opening = { engine, firstShortage: firstShortage.promise, controller };
   }
 
   /**
@@ -156,16 +166,16 @@ export class RegistersService {
    * again once the member joins.
    */
   async #closeUntilAdded(): Promise<void> {
-    const opening = this.#openingEngine;
+    const opening = this.#opening;
     this.#engine?.cancelNow(this.#pendingRequests.keys());
     this.#engine = null;
-    this.#openingEngine = null;
-    await (await opening)?.stop();
+    this.#opening = null;
+    await stopEngine(opening);
   }
 
   /** Whether this member has registers, even if they have failed. */
   get hasRegisters(): boolean {
-    return this.#openingEngine !== null;
+    return this.#opening !== null;
   }
 
   /** Returns why a membership change must wait for the registers, or null if it is safe. */
@@ -196,7 +206,7 @@ export class RegistersService {
 
   /** Whether this member has yet to open its registers, or to fetch the data that the request needs. */
   #mustHold(request: RegisterRequest): boolean {
-    if (this.#isStopped || this.#failure !== null) return false;
+    if (this.#isStopped || this.failure !== null) return false;
     return this.#engine === null || (isWrite(request) ? this.#isLookingForLostWrites : this.#isFetchingData);
   }
 
@@ -236,7 +246,7 @@ export class RegistersService {
 
   #earlyRejection(request: RegisterRequest, signal: AbortSignal | undefined): RegisterError | null {
     if (this.#isStopped) return this.#rejectionError(request, 'Stopped');
-    if (this.#failure !== null) return this.#rejectionError(request, 'Failed');
+    if (this.failure !== null) return this.#rejectionError(request, 'Failed');
     if (signal?.aborted === true) return this.#rejectionError(request, 'Cancelled');
     if (!isWrite(request) && this.#isFetchingData) return this.#rejectionError(request, 'NotServed');
     // Deletions are always accepted, because they free space later.
@@ -260,14 +270,14 @@ export class RegistersService {
     return this.#engine?.status() ?? null;
   }
 
-  /** The error that stopped the registers, or null. */
+  /** The error that stopped the registers or keeps them from opening, or null. */
   get failure(): Error | null {
-    return this.#failure;
+    return this.#failure ?? this.#openingShortage;
   }
 
   /** Returns why clients should use another member's registers, or null if these are ready. */
   whyNotReady(status = this.status()): string | null {
-    if (this.#failure !== null) return `the registers have failed: ${this.#failure.message}`;
+    if (this.failure !== null) return `the registers have failed: ${this.failure.message}`;
     if (status === null) return NOT_OPEN_REASON;
     if (status.isShortOfMemory)
       return "the heap has no room for the other members' writes, so reads are out of date. Restart this member with a higher --max-old-space-size";
@@ -300,8 +310,9 @@ export class RegistersService {
 
   /** Returns null if this member has no working registers. */
   async openBackup(signal: AbortSignal): Promise<SectionSource | null> {
-    const engine = await this.#openingEngine;
-    if (engine === null || this.#failure !== null || this.#isStopped) return null;
+    await this.waitUntilOpen();
+    const engine = this.#engine;
+    if (engine === null || this.failure !== null || this.#isStopped) return null;
     engine.setRulesVersion(this.#memberHost.machine.rules.agreed);
     return openRegistersSection(engine, this.#options.buckets ?? [], signal);
   }
@@ -320,7 +331,7 @@ export class RegistersService {
     switch (code) {
       case 'Failed':
         return (
-          this.#failure && `The registers of this member have failed (${this.#failure.message}). Ask another member.`
+          this.failure && `The registers of this member have failed (${this.failure.message}). Ask another member.`
         );
       case 'NoSpace': {
         const { fullReason } = this.#capacity;
@@ -353,7 +364,7 @@ export class RegistersService {
     const peerLags = (this.#engine?.view.peerProgress() ?? []).flatMap(({ member, lagWrites }) =>
       lagWrites === null ? [] : [[{ peer: this.#nameOf(member) }, lagWrites] as const],
     );
-    this.metrics.write({ status: this.status(), failed: this.#failure !== null, sizeBytes, usage, peerLags }, out);
+    this.metrics.write({ status: this.status(), failed: this.failure !== null, sizeBytes, usage, peerLags }, out);
   }
 
   /**

@@ -19,7 +19,7 @@ import {
   readOrCreateIdentity,
   writeIdentity,
 } from './identity.ts';
-import { type DiskLogger, type DiskShortage, ShortageRetrier } from './shortage-retrier.ts';
+import { type DiskShortage, type ShortageObservers, ShortageRetrier } from './shortage-retrier.ts';
 import { syncDirectory } from './sync-directory.ts';
 
 type IdentityUpdate = Pick<
@@ -41,8 +41,7 @@ export interface FileDiskOptions extends Owner {
   readonly fileSystem?: FileSystem;
 }
 
-export interface WaitOptions {
-  readonly logger?: DiskLogger;
+export interface WaitOptions extends ShortageObservers {
   /**
    * Whether the state is in a store, so that this member writes snapshots only for its peers. Those must not use the
    * disk's reserve. Other snapshots may, because they let the log shrink.
@@ -218,7 +217,7 @@ export class FileDisk implements Disk {
    */
   waitWhenFull(options: WaitOptions = {}): void {
     this.#waitOptions = options;
-    this.#retrier = new ShortageRetrier(this.#closeController.signal, options.logger);
+    this.#retrier = new ShortageRetrier(this.#closeController.signal, options);
   }
 
   /** What an operation is waiting for, or null. */

@@ -7,7 +7,7 @@ import { sleep } from '../../base/waiting.ts';
 
 const RETRY_MS = 100;
 
-export type DiskLogger = Pick<Logger, 'info' | 'warn'>;
+type DiskLogger = Pick<Logger, 'info' | 'warn'>;
 
 export interface DiskShortage {
   readonly type: Shortage;
@@ -15,15 +15,23 @@ export interface DiskShortage {
   readonly reason: string;
 }
 
+export interface ShortageObservers {
+  readonly logger?: DiskLogger;
+  /** Called each time that an operation has to wait. */
+  readonly onShortage?: (shortage: DiskShortage) => void;
+}
+
 /** Retries file operations while space, descriptors or memory are lacking. A failed sync is never retried (zoo rule R24). */
 export class ShortageRetrier {
   readonly #signal: AbortSignal;
   readonly #logger: DiskLogger | undefined;
+  readonly #onShortage: ShortageObservers['onShortage'];
   readonly #shortageByOperation = new Map<unknown, DiskShortage>();
 
-  constructor(signal: AbortSignal, logger?: DiskLogger) {
+  constructor(signal: AbortSignal, { logger, onShortage }: ShortageObservers = {}) {
     this.#signal = signal;
     this.#logger = logger;
+    this.#onShortage = onShortage;
   }
 
   /** What the longest-waiting operation lacks, or null. */
@@ -38,12 +46,14 @@ export class ShortageRetrier {
         try {
           return await operation();
         } catch (error) {
-          const type = classifyError(error);
+          // A short write reports a full disk without a system error.
+          const type = classifyError(error) ?? (Object(error).code === 'DiskFull' ? 'noSpace' : null);
           if (!isShortage(type) || (type === 'noSpace' && !waitsForSpace)) throw error;
           const { code, remedy } = explainSystemError(type);
           const reason = `a file operation is waiting (${asError(error).message}). ${remedy}`;
           if (this.shortage === null) this.#logger?.warn({ code }, `${reason}; this member keeps retrying.`);
           this.#shortageByOperation.set(operation, { type, reason });
+          this.#onShortage?.({ type, reason });
           if (!(await sleep(SYSTEM_CLOCK, RETRY_MS, this.#signal))) throw error;
         }
       }
