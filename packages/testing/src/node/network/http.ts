@@ -52,7 +52,7 @@ export function createHttpModule(context: Context, scheme: Scheme): Exports {
     const options = findOptions<http.ServerOptions & TlsOptions>(args);
     const ServerResponse = createResponseClass(options.ServerResponse ?? http.ServerResponse, context);
     Reflect.apply(http.Server, server, [{ ...options, ServerResponse }, findCallback(args)]);
-    enforceTimeouts(server, context);
+    trackConnections(server, context);
     if (scheme === 'http') return;
     const listeners = enableTls(server, context, { ALPNProtocols: ['http/1.1'], ...options });
     for (const listener of listeners) server.on('secureConnection', listener);
@@ -123,12 +123,41 @@ export function getInternalField<Value>(owner: object, suffix: string): Value | 
   return symbol && Reflect.get(owner, symbol);
 }
 
+/** Node's native list of a server's connections. */
+type ConnectionsList = Record<'all' | 'idle' | 'active', () => Parser[]>;
+
+/** Makes Node's tracking of an HTTP/1 server's connections deterministic. */
+export function trackConnections(server: NetServer, context: Context): void {
+  orderConnections(server);
+  enforceTimeouts(server, context);
+}
+
+/**
+ * Lists connections in the order in which they were accepted. Node orders them by memory address or by real time, and
+ * closes them in that order.
+ */
+function orderConnections(server: NetServer): void {
+  const ranks = new WeakMap<object, number>();
+  let acceptedCount = 0;
+  const getRank = ({ socket }: Parser): number => ranks.get(socket) ?? 0;
+  for (const event of ['connection', 'secureConnection'])
+    server.on(event, (socket: Socket) => ranks.set(socket, ++acceptedCount));
+  // Node creates the list in its own listener, which runs first.
+  server.on('listening', () => {
+    const list = getInternalField<ConnectionsList>(server, '.connections');
+    if (list === undefined) return;
+    const native: ConnectionsList = Object.getPrototypeOf(list);
+    for (const name of ['all', 'idle', 'active'] as const)
+      list[name] = () => native[name].call(list).sort((a, b) => getRank(a) - getRank(b));
+  });
+}
+
 /**
  * Enforces `headersTimeout` and `requestTimeout` with a periodic check in virtual time. This replaces Node's own check,
  * which runs in real time and would keep the server in memory. A request is timed from the first check after its
  * arrival, so the timeout may fire one interval late.
  */
-export function enforceTimeouts(netServer: NetServer, { host }: Context): void {
+function enforceTimeouts(netServer: NetServer, { host }: Context): void {
   const server = netServer as http.Server & { readonly connectionsCheckingInterval?: number };
   let requestStarts = new Map<Socket, { readonly sinceUs: number; readonly bytesWritten: number }>();
   let cancelTimer = (): void => {};
@@ -136,8 +165,7 @@ export function enforceTimeouts(netServer: NetServer, { host }: Context): void {
     cancelTimer = host.setTimer(1_000 * (server.connectionsCheckingInterval ?? 30_000), check, () => false);
     const previousStarts = requestStarts;
     requestStarts = new Map();
-    for (const { socket, incoming } of getInternalField<{ active(): Parser[] }>(server, '.connections')?.active() ??
-      []) {
+    for (const { socket, incoming } of getInternalField<ConnectionsList>(server, '.connections')?.active() ?? []) {
       const previousStart = previousStarts.get(socket);
       const hasHeaders = incoming?.complete === false;
       // If the socket has written a response since the last check, this may be a new request.

@@ -3,7 +3,7 @@ import * as http2 from 'node:http2';
 import { setImmediate } from 'node:timers/promises';
 import { type Context, createDispatcher, findCallback, findOptions } from './context.ts';
 import { reportGrpcCall } from './grpc-reports.ts';
-import { createResponseClass, enforceTimeouts, formatHttpDate, getInternalField } from './http.ts';
+import { createResponseClass, formatHttpDate, getInternalField, trackConnections } from './http.ts';
 import { createListen } from './server.ts';
 import { connectSocket, Socket } from './socket.ts';
 import { connectTls, enableTls, TLSSocket, type TlsOptions } from './tls.ts';
@@ -58,7 +58,7 @@ export function createHttp2Module(context: Context): Record<string, unknown> {
       ...options,
       ALPNProtocols: options.allowHTTP1 ? ['h2', 'http/1.1'] : ['h2'],
     } as TlsOptions);
-    if (options.allowHTTP1) enforceTimeouts(server, context);
+    if (options.allowHTTP1) trackConnections(server, context);
     return adaptServer(server);
   };
   const { Http2ServerRequest, Http2ServerResponse, getDefaultSettings, getPackedSettings, getUnpackedSettings } = http2;
