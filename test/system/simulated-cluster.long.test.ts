@@ -117,6 +117,22 @@ test('invalid options are rejected before a run', () => {
     );
 });
 
+test('initial registers may be bytes', async () => {
+  const initial = { array: Uint8Array.of(9, 0, 255).subarray(1), buffer: Buffer.from([128]), text: 'a' };
+  const { hosts, endpoints } = simulatedCluster({ members: 1, registers: { initial } });
+  const file = writeProgram(`
+    import { connect } from '${root}/packages/client/dist/index.js';
+    const { registers } = await connect(${JSON.stringify(endpoints)}, { timeout: '1m' });
+    for (const key of ['array', 'buffer', 'text']) console.log((await registers.read(key)).entry.bytes.join());`);
+  const lines: string[] = [];
+  const print = (line: string): void => void lines.push(line.replace(/.*: /, ''));
+  await play(
+    scenario({ replicas: await program(file, { members: 1, hosts, operation: () => null, print }), ...TIMING }),
+    1,
+  );
+  expect(lines).toEqual(['0,255', '128', '97']);
+});
+
 test('a story tells what became of each call to the cluster', async () => {
   const { hosts, endpoints } = simulatedCluster({ members: 1 });
   const file = writeProgram(`

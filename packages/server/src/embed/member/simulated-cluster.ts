@@ -1,4 +1,5 @@
 /** A cluster of real members as hosts of a scenario in `@polder/testing`. */
+import { serialize } from 'node:v8';
 import { ANYTHING, BOOLEAN, checkArgument, fields, oneOf } from '../../base/arguments.ts';
 import { resolveOptions } from '../../host/options.ts';
 import { checkRegistersSettings } from '../../registers/settings.ts';
@@ -76,7 +77,9 @@ export function simulatedCluster(options: SimulatedClusterOptions = {}): Simulat
       trustLog: true,
     };
     const file = new URL(PROGRAM, import.meta.url);
-    return { file, args: [JSON.stringify(config)], group: 'polder', needsMajority: true, quiet: true, reliable };
+    // JSON would not preserve bytes.
+    const args = [serialize(config).toString('base64')];
+    return { file, args, group: 'polder', needsMajority: true, quiet: true, reliable };
   };
   return {
     hosts: Object.fromEntries(names.map((name) => [name, toHost(name)])),
