@@ -3,6 +3,7 @@ import { type Command, Option } from 'commander';
 import { withExitCodes } from '../command-help.ts';
 import type { ExitCode } from '../exit-code.ts';
 import { integerParser } from '../integer-flag.ts';
+import { runForVerdict } from '../simulate/verdict.ts';
 import type { Terminal } from '../terminal.ts';
 import { CHECK_MODELS, type CheckFileOptions, checkFile, formatVerdictJson } from './check.ts';
 import { addInitialValue } from './check-first-value.ts';
@@ -40,10 +41,13 @@ export function addCheck(program: Command, terminal: Terminal, setExit: (code: E
     )
     .option('--max-states <n>', 'give up checking a key after n states', integerParser(1, Number.MAX_SAFE_INTEGER))
     .option('--json', 'print the complete verdict as JSON')
-    .action((path: string, { json, ...options }: CheckFileOptions & { json?: boolean }) => {
-      const { exitCode, verdict, text } = checkFile(path, options);
-      terminal.data(json ? formatVerdictJson(verdict) : text);
-      setExit(exitCode);
+    .action(async (path: string, { json, ...options }: CheckFileOptions & { json?: boolean }) => {
+      const check = (): ExitCode => {
+        const { exitCode, verdict, text } = checkFile(path, options);
+        terminal.data(json ? formatVerdictJson(verdict) : text);
+        return exitCode;
+      };
+      setExit(await runForVerdict(check));
     });
   withExitCodes(command, { 0: 'no violation', 1: 'violation found', 2: 'undecided, unreadable file, or wrong usage' });
 }

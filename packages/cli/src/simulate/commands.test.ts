@@ -60,6 +60,12 @@ test('wrong usage exits with 2, explains on stderr what to do and prints no data
   }
 });
 
+test('an unexpected error does not get the exit code of a violation', async () => {
+  const part = { index: 1, count: 1, from: 1, seeds: 1, whole: { from: 1, seeds: 1 } };
+  const damaged = { polder: 'hunt', version: 1, hash: '', done: [], report: {}, realMs: 0, part };
+  expect((await run('hunt', 'merge', writeFile('part.json', JSON.stringify(damaged)))).code).toBe(2);
+});
+
 test('rejects an export that is not a scenario, and lists the module’s scenarios', async () => {
   const path = writeFile(
     'mine.mjs',

@@ -14,6 +14,7 @@ import { withInterruptSignal } from './interruption.ts';
 import { type ReplayFlags, replay } from './replay/replay.ts';
 import { BUILT_IN_NAMES } from './scenarios.ts';
 import { type SimFlags, sim } from './sim/sim.ts';
+import { runForVerdict } from './verdict.ts';
 import { type ZooFlags, zoo } from './zoo/zoo.ts';
 
 const MAX_SEED = 1_000_000_000_000;
@@ -43,9 +44,9 @@ export function addSimulationCommands(
     .addOption(new Option('--protocol <name>', 'scenario to run (default: raft)').choices(BUILT_IN_NAMES))
     .option('--json', 'print each event as a line of JSON')
     .action(async (flags: SimFlags) => {
-      setExitCode(await withInterruptSignal((signal) => sim(flags, terminal, signal)));
+      setExitCode(await runSimulation((signal) => sim(flags, terminal, signal)));
     });
-  withExitCodes(simCommand, { 0: 'no violation', 1: 'violation found', 2: 'wrong usage' });
+  withExitCodes(simCommand, { 0: 'no violation', 1: 'violation found', 2: 'the run did not finish, or wrong usage' });
   addHunt(program, terminal, setExitCode);
   addReplay(program, terminal, setExitCode);
   const zooCommand = program
@@ -67,13 +68,13 @@ export function addSimulationCommands(
     .option('--threads <n>', 'number of worker threads (default: one for each core)', integerParser(1, MAX_THREADS))
     .option('--json', 'print JSON')
     .action(async (flags: ZooFlags) => {
-      setExitCode(await withInterruptSignal((signal) => zoo(flags, terminal, signal)));
+      setExitCode(await runSimulation((signal) => zoo(flags, terminal, signal)));
     });
   addDeprecatedAlias(zooCommand, '--starts <n>', '--trials');
   withExitCodes(zooCommand, {
     0: 'every bug was caught, in every trial',
     1: 'a bug was missed',
-    2: 'wrong usage',
+    2: 'the trials could not run, or wrong usage',
   });
 }
 
@@ -122,7 +123,7 @@ function addHunt(program: Command, terminal: Terminal, setExitCode: (code: ExitC
     .addHelpText('after', '\nCtrl-C ends the hunt with a summary.')
     .action(async (flags: HuntFlags | InitFlags) => {
       setExitCode(
-        await withInterruptSignal((signal) =>
+        await runSimulation((signal) =>
           'init' in flags ? init(flags, terminal, signal) : hunt(flags, terminal, signal),
         ),
       );
@@ -130,14 +131,16 @@ function addHunt(program: Command, terminal: Terminal, setExitCode: (code: ExitC
   withExitCodes(command, {
     0: 'no violation',
     1: 'violation found, most seeds skipped, or an expected event never occurred in 100 or more seeds',
-    2: 'the scenario could not run, or wrong usage',
+    2: 'the scenario could not run, a file could not be written, or wrong usage',
   });
   const merge = command
     .command('merge <files...>')
     .description('merge the results of all shards of a hunt')
     .option('--json', 'print the summary as JSON')
     // The parent command "hunt" also defines --json and consumes the flag, so read it with `optsWithGlobals`.
-    .action((files: string[]) => setExitCode(mergeParts(files, merge.optsWithGlobals<{ json?: boolean }>(), terminal)));
+    .action(async (files: string[]) => {
+      setExitCode(await runForVerdict(() => mergeParts(files, merge.optsWithGlobals<{ json?: boolean }>(), terminal)));
+    });
   withExitCodes(merge, {
     0: 'no violation',
     1: 'violation found, most seeds skipped, or an event that the scenario expects never occurred',
@@ -152,7 +155,7 @@ function addReplay(program: Command, terminal: Terminal, setExitCode: (code: Exi
     .option('--out <file>', 'file for the shrunk trace (default: next to the trace)')
     .option('--json', 'print JSON')
     .action(async (path: string, flags: ReplayFlags) => {
-      setExitCode(await withInterruptSignal((signal) => replay(path, flags, terminal, signal)));
+      setExitCode(await runSimulation((signal) => replay(path, flags, terminal, signal)));
     });
   withExitCodes(command, {
     0: 'no violation',
@@ -165,4 +168,8 @@ function addScenarioFlags(command: Command): Command {
   return command
     .option('--scenario <file>', 'your own module (.ts or .js) that exports a scenario')
     .option('--export <name>', 'name of the export (default: default)');
+}
+
+function runSimulation(run: (signal: AbortSignal) => Promise<ExitCode>): Promise<ExitCode> {
+  return runForVerdict(() => withInterruptSignal(run));
 }

@@ -147,7 +147,7 @@ class Hunt {
       const seedToHash = path === undefined ? null : hashedSeed;
       description = await thread.run<'describe'>({ type: 'describe', source: this.#source, seedToHash });
     } catch (error) {
-      if (error instanceof Interrupted) throw new CommandError(ExitCode.failure, 'Interrupted before the first seed.');
+      if (error instanceof Interrupted) throw new CommandError(ExitCode.unknown, 'Interrupted before the first seed.');
       throw error;
     }
     const { emptyReport, hash, canRewind } = description;
@@ -163,7 +163,10 @@ class Hunt {
     if (saved !== null) assertSameCampaign(path, saved, identity);
     const earlierProgress =
       saved === null ? emptyProgress : { ...saved, report: addReports(emptyReport, saved.report) };
-    return { earlierProgress, save: (progress) => writeResumeFile(path, identity, progress) };
+    const save = (progress: CampaignProgress): void => writeResumeFile(path, identity, progress);
+    // An unwritable file must end the hunt before it has a result to lose.
+    save(earlierProgress);
+    return { earlierProgress, save };
   }
 
   /**

@@ -24,6 +24,15 @@ test('reads back what it wrote, and leaves no other file', () => {
   expect(readdirSync(directory)).toEqual(['campaign.json']);
 });
 
+test('creates the directory, and reports an unwritable one with exit code 2', () => {
+  const nested = join(directory, 'a', 'b', 'campaign.json');
+  writeResumeFile(nested, identity, progress);
+  expect(readResumeFile(nested)).toMatchObject(identity);
+  expect(() => writeResumeFile(join(nested, 'below-a-file'), identity, progress)).toThrow(
+    expect.objectContaining({ exitCode: 2, message: expect.stringContaining('--resume') }),
+  );
+});
+
 test('refuses to resume if the scenario or its code has changed', () => {
   writeResumeFile(path, identity, progress);
   const saved = readResumeFile(path);

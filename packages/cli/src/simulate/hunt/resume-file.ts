@@ -3,8 +3,10 @@
  * can be resumed.
  */
 import { existsSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import type { CampaignReport } from '@polder/core/simulation';
-import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
+import { CommandError, ExitCode, messageOf, systemReason } from '../../exit-code.ts';
+import { makeDirectory } from '../../files/make-directory.ts';
 import { replaceFile } from '../../files/replace-file.ts';
 import { readTextFile } from '../../files/text-file.ts';
 import type { Part } from './part.ts';
@@ -66,12 +68,18 @@ export function assertSameCampaign(path: string, saved: ShardIdentity, current: 
   throw resumeError(path, `the code has changed since it was saved: seed ${saved.hashOfSeed} runs differently`);
 }
 
-/** Writes the file atomically, by renaming a temporary one. */
+/** Writes the file atomically, by renaming a temporary one. Creates its directory. */
 export function writeResumeFile(path: string, identity: ShardIdentity, progress: CampaignProgress): void {
   const saved: ResumeFile = { polder: 'hunt', version: VERSION, ...identity, ...progress };
   const temporaryPath = `${path}.${process.pid}.tmp`;
-  writeFileSync(temporaryPath, `${JSON.stringify(saved, null, 1)}\n`, { flush: true });
-  replaceFile(temporaryPath, path);
+  try {
+    makeDirectory(dirname(path));
+    writeFileSync(temporaryPath, `${JSON.stringify(saved, null, 1)}\n`, { flush: true });
+    replaceFile(temporaryPath, path);
+  } catch (cause) {
+    const problem = `Cannot save the progress in ${path}: ${systemReason(cause)}`;
+    throw new CommandError(ExitCode.unknown, `${problem}. Choose a writable file with --resume.`, { cause });
+  }
 }
 
 function describePart(part: Part | undefined): string {

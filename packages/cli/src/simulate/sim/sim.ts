@@ -41,6 +41,6 @@ export async function sim(flags: SimFlags, terminal: Terminal, signal: AbortSign
     return report.violation === null ? ExitCode.ok : ExitCode.failure;
   } catch (error) {
     if (!(error instanceof Interrupted)) throw error;
-    throw new CommandError(ExitCode.failure, `Interrupted before the end. To run it again: ${command}`);
+    throw new CommandError(ExitCode.unknown, `Interrupted before the end. To run it again: ${command}`);
   }
 }
