@@ -14,6 +14,7 @@ import { ClientError, type ErrorCode } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { OUTCOME_UNKNOWN_ADVICE } from './entries.ts';
 import { assertInvariant } from './invariant.ts';
+import { QueueKeys } from './keys.ts';
 import { type AddRequest, Producer } from './producer.ts';
 import { replaceJob } from './replacements.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
@@ -75,6 +76,11 @@ export class AddBatcher {
   }
 
   /** Resolves with false if the id is a duplicate, or if a waiting job was replaced. */
+  /** For `queue.ts`, which loads the key layout on demand. */
+  createKeys(name: string): QueueKeys {
+    return new QueueKeys(name);
+  }
+
   async add(job: AddRequest, call: AddCall): Promise<boolean> {
     const groupKey = job.key === undefined ? null : `${job.keys.backlog}${job.key}`;
     const orderKeys = [job.idKey, groupKey].filter((key) => key !== null);

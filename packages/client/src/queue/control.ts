@@ -21,6 +21,8 @@ import {
 import { parseDueMs, type SortKeyGenerator } from './sort-keys.ts';
 import { getWithLimits } from './transactions.ts';
 
+/** For `queue.ts`, which loads the key layout on demand. */
+export { QueueKeys } from './keys.ts';
 export type { QueueCounts };
 
 const DEFAULT_LIST_LIMIT = 100;

@@ -20,9 +20,8 @@ import { serializeValue, toDelayMs } from './arguments.ts';
 import type { QueueControl } from './control.ts';
 import type { StoredJobOptions } from './entries.ts';
 import { MAX_GROUP_CONCURRENCY } from './groups.ts';
-import { QueueKeys } from './keys.ts';
+import type { QueueKeys } from './keys.ts';
 import type { QueueRate } from './permits.ts';
-import type { AddRequest } from './producer.ts';
 import { SortKeyGenerator } from './sort-keys.ts';
 
 /**
@@ -53,17 +52,18 @@ export class Queues {
 
 class StoredQueue<T> implements Queue<T> {
   readonly #queues: Queues;
-  readonly #keys: QueueKeys;
+  readonly #name: string;
   readonly #rate: QueueRate | null;
+  #keysForAdds: QueueKeys | null = null;
 
   constructor(queues: Queues, name: string, rate: QueueRate | null) {
     this.#rate = rate;
     this.#queues = queues;
-    this.#keys = new QueueKeys(name);
+    this.#name = name;
   }
 
   async add(value: T, options: WithDate<AddOptions> = {}): ReturnType<Queue<T>['add']> {
-    return inSendSpan(this.#keys.name, async (span) => {
+    return inSendSpan(this.#name, async (span) => {
       const add = this.#startAdd(value, options);
       span?.setJobId(add.id);
       return { id: add.id, isNew: await add.isNew };
@@ -87,11 +87,10 @@ class StoredQueue<T> implements Queue<T> {
     const sortKey = sortKeys.create(afterMs);
     const id = options.id ?? sortKey;
     checkName(id, 'A job');
-    const keys = this.#keys;
-    const idKey = options.id === undefined ? null : `${keys.idDedup}${encodeURIComponent(id)}`;
-    const job: AddRequest = { keys, idKey, sortKey, id, ...parseJobOptions(options), trace: activeTraceparent(), json };
+    const hasId = options.id !== undefined;
+    const job = { sortKey, id, ...parseJobOptions(options), trace: activeTraceparent(), json };
     const { transaction, replace = false } = options;
-    if (replace && (idKey === null || transaction !== undefined)) {
+    if (replace && (!hasId || transaction !== undefined)) {
       throw misuseError('The option `replace` of add() needs an id, and does not work in a transaction.');
     }
     // Recognize a transaction by its `include` method. A store that was passed by mistake has `get`, but no `include`.
@@ -103,14 +102,16 @@ class StoredQueue<T> implements Queue<T> {
     const { signal, timeout } = options;
     if (signal?.aborted === true) throw abortError(signal);
     const timeoutMs = timeout === undefined ? undefined : toMilliseconds(timeout, 'The option `timeout` of add()');
-    const isNew = this.#queues
-      .batcher()
-      .then((batcher) => batcher.add(job, { replace, transaction, signal, timeoutMs, bulk }));
+    const isNew = this.#queues.batcher().then((batcher) => {
+      const keys = (this.#keysForAdds ??= batcher.createKeys(this.#name));
+      const idKey = hasId ? `${keys.idDedup}${encodeURIComponent(id)}` : null;
+      return batcher.add({ keys, idKey, ...job }, { replace, transaction, signal, timeoutMs, bulk });
+    });
     return { id, jsonLength: json.length, isNew };
   }
 
   async addAll(...input: Parameters<Queue<T>['addAll']>): Promise<number> {
-    return inSendSpan(this.#keys.name, (span) => this.#addAll(span, ...input));
+    return inSendSpan(this.#name, (span) => this.#addAll(span, ...input));
   }
 
   async #addAll(span: SendSpan | undefined, ...[jobs, options = {}]: Parameters<Queue<T>['addAll']>): Promise<number> {
@@ -139,10 +140,10 @@ class StoredQueue<T> implements Queue<T> {
       'onEnd',
       'ttl',
     ]);
-    const { Worker } = await import('./worker.ts');
+    const { QueueKeys, Worker } = await import('./worker.ts');
     const { context, sortKeys } = this.#queues;
     await new Worker<T>(
-      { context: asLongRunning(context), keys: this.#keys, sortKeys, rate: this.#rate },
+      { context: asLongRunning(context), keys: new QueueKeys(this.#name), sortKeys, rate: this.#rate },
       handler,
       options,
     ).run();
@@ -211,9 +212,9 @@ class StoredQueue<T> implements Queue<T> {
     use: (control: QueueControl<T>) => Promise<Result>,
   ): Promise<Result> {
     const limits = checkOptions(name, { signal: options?.signal, timeout: options?.timeout }, ['signal', 'timeout']);
-    const { QueueControl } = await import('./control.ts');
+    const { QueueControl, QueueKeys } = await import('./control.ts');
     const { context, sortKeys } = this.#queues;
-    return use(new QueueControl<T>(context, this.#keys, sortKeys, limits));
+    return use(new QueueControl<T>(context, new QueueKeys(this.#name), sortKeys, limits));
   }
 }
 

@@ -22,6 +22,9 @@ import { Semaphore } from './semaphore.ts';
 import { Slots } from './slots.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 
+/** For `queue.ts`, which loads the key layout on demand. */
+export { QueueKeys } from './keys.ts';
+
 /**
  * The maximum number of workers per store that may register concurrently. Starting a worker takes about ten requests.
  * Without a limit, a thousand starting workers would cause timeouts and late keep-alives. They would then lose their
