@@ -1,3 +1,4 @@
+import { findObserver } from './recipes/shared/simulator.ts';
 import type { Lease } from './store/types.ts';
 import { checkedSignal } from './support/checked-signal.ts';
 import { type Clock, Moment, systemClock } from './support/clock.ts';
@@ -86,6 +87,7 @@ class ManagedLease implements Lease {
   readonly #lostController = new AbortController();
   /** Aborted when the lease is closed or lost. */
   readonly #endController = new AbortController();
+  readonly #simulated = findObserver()?.trackLease();
   #ttlMs: number;
   /**
    * When the last acknowledged keep-alive was sent. The TTL is measured from the request, because the response may have
@@ -179,10 +181,11 @@ class ManagedLease implements Lease {
   }
 
   async #sendKeepAlive(ackController: AbortController): Promise<void> {
+    if (this.#simulated?.isRenewalPaused === true) return;
     const sentAt = new Moment(this.#clock);
     try {
       const ttlMs = await this.#options.renew(ackController.signal);
-      if (ttlMs <= 0) return this.#markLost(this.#createLossError('it was revoked or has expired'));
+      if (ttlMs <= 0) return this.#onExpired('it was revoked or has expired');
       // Responses may arrive out of order.
       if (sentAt.elapsedMs() < this.#ttlStartedAt.elapsedMs()) {
         this.#ttlStartedAt = sentAt;
@@ -200,7 +203,14 @@ class ManagedLease implements Lease {
 
   #checkExpiry(): void {
     if (!this.#endController.signal.aborted && this.#remainingMs() <= 0)
-      this.#markLost(this.#createLossError('no member renewed it in time'));
+      this.#onExpired('no member renewed it in time');
+  }
+
+  #onExpired(reason: string): void {
+    // A lease without keep-alives is meant to expire.
+    if (!this.#endController.signal.aborted && this.#options.keepAlive !== false)
+      findObserver()?.report(`finds that the lease is lost (${reason})`, { isLoss: true });
+    this.#markLost(this.#createLossError(reason));
   }
 
   #markLost(reason: unknown): void {

@@ -7,6 +7,7 @@
 import { toJson } from '../recipes/shared/arguments.ts';
 import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
 import { errorDetails, errorText } from '../recipes/shared/error-text.ts';
+import { findObserver } from '../recipes/shared/simulator.ts';
 import { callListenerSafely, TrackedSignal, warnCallbackFailed } from '../recipes/shared/user-callbacks.ts';
 import { allOf, type Condition, createdAt, del, key, put } from '../store/operations.ts';
 import type { AttemptResult, Job, WorkOptions } from '../store/types.ts';
@@ -101,6 +102,9 @@ export class AttemptRunner<T> {
     const trackedSignal = new TrackedSignal(checkedSignal(controller, () => void heldKey.signal.aborted));
     const running: RunningAttempt = { job, controller, trackedSignal, postponedMs: null };
     this.#runningAttempts.add(running);
+    findObserver()?.report(`works on "${this.#keys.name}": job ${job.payload.id} starts attempt ${attempt + 1}`, {
+      attemptOf: `${this.#keys.name}/${job.payload.id}`,
+    });
     try {
       await inJobSpan(this.#keys.name, job.payload, () => this.#withTimeout(this.#callHandler(running), controller));
       const isInterrupted =
@@ -271,6 +275,9 @@ export class AttemptRunner<T> {
     const waitedMs = Math.max(0, this.#context.clock.wallMs() - tookMs - waitingSinceMs(entry));
     const attempt = Math.min((entry.attempt ?? 0) + 1, this.#maxAttempts);
     const attemptResult = { id: payload.id, value: payload.value as T, attempt, outcome, error, tookMs, waitedMs };
+    findObserver()?.report(
+      `ends attempt ${attempt} of job ${payload.id} as "${outcome}"${error === undefined ? '' : `: ${errorText(error)}`}`,
+    );
     try {
       recordJobEnd(this.#keys.name, attemptResult);
     } catch {

@@ -1,5 +1,6 @@
 import { checkName } from '../recipes/shared/arguments.ts';
 import { abortError, asLongRunning, type RecipeContext } from '../recipes/shared/context.ts';
+import { findObserver } from '../recipes/shared/simulator.ts';
 import type {
   AddOptions,
   Queue,
@@ -102,6 +103,7 @@ class StoredQueue<T> implements Queue<T> {
     const { signal, timeout } = options;
     if (signal?.aborted === true) throw abortError(signal);
     const timeoutMs = timeout === undefined ? undefined : toMilliseconds(timeout, 'The option `timeout` of add()');
+    findObserver()?.report(`asks to add job ${id} to "${this.#name}" with ${json}`);
     const isNew = this.#queues.batcher().then((batcher) => {
       const keys = (this.#keysForAdds ??= batcher.createKeys(this.#name));
       const idKey = hasId ? `${keys.idDedup}${encodeURIComponent(id)}` : null;
@@ -212,6 +214,7 @@ class StoredQueue<T> implements Queue<T> {
     use: (control: QueueControl<T>) => Promise<Result>,
   ): Promise<Result> {
     const limits = checkOptions(name, { signal: options?.signal, timeout: options?.timeout }, ['signal', 'timeout']);
+    findObserver()?.report(`calls ${name}() on the queue "${this.#name}"`);
     const { QueueControl, QueueKeys } = await import('./control.ts');
     const { context, sortKeys } = this.#queues;
     return use(new QueueControl<T>(context, new QueueKeys(this.#name), sortKeys, limits));

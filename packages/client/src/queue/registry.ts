@@ -50,7 +50,10 @@ export class Registration {
     this.#keys = keys;
     this.lease = lease;
     this.name = toWorkerName(lease);
-    this.heldKey = new HeldKey(`${keys.workers}${this.name}`, createRevision, lease, [context.closeSignal]);
+    const description = `its claims in the queue "${keys.name}"`;
+    this.heldKey = new HeldKey(`${keys.workers}${this.name}`, description, createRevision, lease, [
+      context.closeSignal,
+    ]);
   }
 
   static async create(

@@ -6,6 +6,7 @@ import { checkFunction } from '../support/options.ts';
 import { type RecipeContext, retryUntilAnswered, withDeadline } from './shared/context.ts';
 import { grantLease } from './shared/leases.ts';
 import { listAndWatch, type RangeState } from './shared/list-and-watch.ts';
+import { findObserver } from './shared/simulator.ts';
 
 const CAST_TIMEOUT_MS = 5_000;
 const USAGE = "votes.cast('payments', { observer: 'web-1', sequence: 1, forMs: 5000 })";
@@ -29,8 +30,12 @@ export function breakerVotes(context: RecipeContext): BreakerVotes {
         const lease = await grantLease(context, { ttlMs: forMs, keepAlive: false, signal });
         const putVote = put(key, JSON.stringify({ sequence, forMs }), { lease });
         await retryUntilAnswered(context, signal, (limits) => context.store.txn([], [putVote], [], limits));
+        findObserver()?.report(`votes to open the breaker "${target}"`);
       }),
-    withdraw: async (target, observer) => void (await context.store.delete(voteKey(target, observer))),
+    withdraw: async (target, observer) => {
+      await context.store.delete(voteKey(target, observer));
+      findObserver()?.report(`withdraws its vote on the breaker "${target}"`);
+    },
     watch: (target, listener) => {
       checkFunction(listener, 'The second argument of watch');
       const releaseController = new AbortController();

@@ -8,6 +8,7 @@ import { checkName } from './shared/arguments.ts';
 import { asLongRunning, type RecipeContext, trackPendingWork } from './shared/context.ts';
 import { DEFAULT_TTL_MS } from './shared/leases.ts';
 import { type RangeState } from './shared/list-and-watch.ts';
+import { findObserver } from './shared/simulator.ts';
 import { type AcquireOptions, acquire, isDirectChild, type Ownership } from './shared/waiter.ts';
 
 type Work = (term: LockHandle) => unknown;
@@ -44,7 +45,8 @@ export async function campaign(
   try {
     while (!stopController.signal.aborted) {
       const ownershipSignal = graceful ? undefined : stopController.signal;
-      const acquireOptions = { ...options, signal: stopController.signal, ownershipSignal };
+      const description = `the leadership of "${name}"`;
+      const acquireOptions = { ...options, description, signal: stopController.signal, ownershipSignal };
       const term = await acquire(asLongRunning(context), name, acquireOptions);
       if (await trackPendingWork(context, serveTerm(term, work, stopController.signal))) return;
     }
@@ -106,6 +108,7 @@ async function* watchLeaders(
     )
       continue;
     lastLeader = currentLeader;
+    findObserver()?.report(`learns that the leader of "${name}" is ${JSON.stringify(currentLeader)}`);
     yield currentLeader;
   }
 }

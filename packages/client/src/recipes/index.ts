@@ -17,6 +17,7 @@ import { rateLimit } from './rate-limit.ts';
 import { register } from './register.ts';
 import type { RecipeContext } from './shared/context.ts';
 import { HealthProbe } from './shared/health-probe.ts';
+import { findObserver } from './shared/simulator.ts';
 import { watchValue } from './value.ts';
 
 /** The recipes that need no lease, and so also work in browsers. */
@@ -50,9 +51,16 @@ const ROUTES: Readonly<Record<RoutedRecipe, Route>> = {
 const CLOSE_TIMEOUT_MS = 2_000;
 
 /** Adds all recipes to a basic store. Closing the result closes `store`. */
-export function withRecipes(store: BasicStore, clock: Clock = systemClock): Store {
+export function withRecipes(basicStore: BasicStore, clock: Clock = systemClock): Store {
+  const store = findObserver()?.wrapStore(basicStore, 'program') ?? basicStore;
+  const recipeStore = findObserver()?.wrapStore(basicStore, 'recipe') ?? basicStore;
   const closeController = new AbortController();
-  const context: RecipeContext = { store, clock, closeSignal: closeController.signal, pendingWork: new Set() };
+  const context: RecipeContext = {
+    store: recipeStore,
+    clock,
+    closeSignal: closeController.signal,
+    pendingWork: new Set(),
+  };
   const markers = new CommitMarkers(store, () => clock.random());
   const queues = new Queues(context);
   const close = async (): Promise<void> => {
@@ -67,7 +75,7 @@ export function withRecipes(store: BasicStore, clock: Clock = systemClock): Stor
   };
   return {
     ...bindBasicCalls(store),
-    ...createBrowserRecipes(context, markers),
+    ...createBrowserRecipes(context, store, markers),
     lock: (...input) => lock(context, ...input),
     lead: (...input) => lead(context, ...input),
     register: (...input) => register(context, ...input),
@@ -117,7 +125,7 @@ export function withBrowserRecipes(
     // The supported recipes override their stubs below.
     ...(Object.fromEntries(unsupportedStubs) as object),
     ...bindBasicCalls(store),
-    ...createBrowserRecipes(context, { commit: rejectCommit }),
+    ...createBrowserRecipes(context, store, { commit: rejectCommit }),
     close,
     [Symbol.asyncDispose]: close,
   };
@@ -147,12 +155,14 @@ function bindBasicCalls(store: BasicStore): Omit<BasicStore, 'close'> {
   };
 }
 
+/** `store` gets the requests for the program's keys. Only in the simulator does it differ from `context.store`. */
 function createBrowserRecipes(
   context: RecipeContext,
+  store: BasicStore,
   markers: Pick<CommitMarkers, 'commit'>,
 ): Pick<Store, 'transact' | 'follow' | 'leader' | 'value'> {
-  const runTransaction: Store['transact'] = (...input) => transact(context, markers, ...input);
-  const valueContext = { ...context, probe: new HealthProbe(context), transact: runTransaction };
+  const runTransaction: Store['transact'] = (...input) => transact(valueContext, markers, ...input);
+  const valueContext = { ...context, store, probe: new HealthProbe(context), transact: runTransaction };
   return {
     transact: runTransaction,
     follow: (...input) => follow(valueContext, ...input),

@@ -27,6 +27,6 @@ export async function lock(
     createTimeoutError: () => acquireTimeoutError(name),
   };
   return withDeadline(context, limits, (signal) =>
-    acquire(context, name, { ttlMs, value: '', signal, isTryOnly, holders }),
+    acquire(context, name, { description: `the lock "${name}"`, ttlMs, value: '', signal, isTryOnly, holders }),
   );
 }

@@ -7,6 +7,7 @@ import type { PermitReserver, Reservation } from './permit-reserver.ts';
 import { checkName } from './shared/arguments.ts';
 import { type RecipeContext, unlessAborted, withDeadline } from './shared/context.ts';
 import { revokeInBackground } from './shared/leases.ts';
+import { findObserver } from './shared/simulator.ts';
 
 /**
  * A sliding-window rate limit across processes. Permits in use are stored in keys whose leases last for the window, so
@@ -100,6 +101,7 @@ class SharedRateLimit implements RateLimit {
     let usedCount = 0;
     for (const { permit, result } of this.#waiters) {
       if (usedCount === count || !reserver.mayUse(reservation)) break;
+      findObserver()?.report(`takes a permit of "${this.#name}"`);
       permit.resolve();
       await result.then(
         () => usedCount++,

@@ -16,6 +16,7 @@ import {
 } from './shared/context.ts';
 import { closeLease, DEFAULT_TTL_MS, grantLease } from './shared/leases.ts';
 import { listAndWatch, type RangeState, singleKeySpan, waitForDeletion } from './shared/list-and-watch.ts';
+import { findObserver } from './shared/simulator.ts';
 import { WakeUpSignal } from './shared/wake-up-signal.ts';
 
 /** A restarted process waits for its old registration to expire. By default, it waits up to `ttl + EXPIRY_GRACE_MS`. */
@@ -113,6 +114,7 @@ class ServiceRegistration implements Registration {
 
   /** Removes the entry. Rejects if no member responds within 2 s, in which case the call can be retried. */
   async close(): Promise<void> {
+    findObserver()?.report(`unregisters "${this.#key}"`);
     this.#stopController.abort();
     this.#wakeUp.notify();
     if (this.#lease !== null) await closeLease(this.#context, this.#lease);
@@ -167,7 +169,9 @@ class ServiceRegistration implements Registration {
         const { succeeded } = await retryUntilAnswered(this.#context, signal, (limits) =>
           store.txn([key(this.#key).unchangedSince(readResult)], [put(this.#key, json, { lease })], [], limits),
         );
-        if (succeeded) return null;
+        if (!succeeded) continue;
+        findObserver()?.report(`registers "${this.#key}" as ${json}`);
+        return null;
       } catch (error) {
         if (!(error instanceof ClientError && error.code === 'LeaseLost')) throw error;
         this.#lease = null;

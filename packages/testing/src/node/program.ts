@@ -4,6 +4,7 @@ import type { ClientOperation, ClientResponse, Control, Json, MemberGroup } from
 import { createGlobalsRunner, withRealGlobals } from '../runtime/globals.ts';
 import type { Host, Program, ProgramsOptions, States } from '../runtime/host.ts';
 import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from '../runtime/protocol.ts';
+import { ClientObserver } from './client-observer.ts';
 import {
   type Application,
   type Harness,
@@ -244,8 +245,8 @@ function startMember<State>(
     ...simulatorHost,
     setTimer: (afterUs, callback) => simulatorHost.setTimer(afterUs, () => nextTick(callback)),
   };
-  const network = new Network(host, names, (connection) => harness.onResponse?.(connection, host));
-  const { polder, state, role } = createSimulatorGlobal(host);
+  const { network, clientObserver } = connectHarness(harness, host, names);
+  const { polder, state, role } = createSimulatorGlobal(host, clientObserver);
   const env = { MEMBER: String(member), MEMBERS: String(options.members), ...spec.env() };
   const machine = new Machine({
     host,
@@ -298,6 +299,23 @@ function startMember<State>(
       });
     },
   };
+}
+
+/** Creates the parts of a member that tell the harness of responses. */
+function connectHarness(
+  harness: Harness,
+  host: Host,
+  hostNames: HostNames,
+): { readonly network: Network; readonly clientObserver: ClientObserver } {
+  const { onResponse, onResult } = hostNames.isQuiet(host.member) ? NO_HARNESS : harness;
+  const clientObserver: ClientObserver = new ClientObserver(
+    host,
+    onResult === undefined ? null : () => onResult(receiver),
+  );
+  const receiver = { host, hostNames, clientObserver };
+  const network = new Network(host, hostNames, (connection) => onResponse?.(connection, receiver));
+  network.isHiddenCall = (path) => clientObserver.isHiddenCall(path);
+  return { network, clientObserver };
 }
 
 /** Returns a name such as `GET /orders/:id`. Segments with digits count as ids, except for versions such as `v2`. */

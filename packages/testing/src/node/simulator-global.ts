@@ -1,6 +1,7 @@
 /** `globalThis.polder`, the only API that exists in the simulator but not in real Node. */
 import type { Json } from '@polder/core/simulator';
 import type { Host } from '../runtime/host.ts';
+import type { ClientObserver } from './client-observer.ts';
 
 /** What the faults need to know about a member of a replicated system. */
 interface Role {
@@ -34,14 +35,18 @@ declare global {
  * Creates the `polder` global for one incarnation of a member (from a start to the next crash). The returned `state`
  * and `role` functions read what the program has exposed.
  */
-export function createSimulatorGlobal(host: Host): {
+export function createSimulatorGlobal(
+  host: Host,
+  clientObserver: ClientObserver,
+): {
   readonly polder: Simulator;
   readonly state: () => Json;
   readonly role: () => Role;
 } {
   let getRole = (): Role => ({});
   let getExposedState: () => unknown = () => null;
-  const polder: Simulator = {
+  const polder: Simulator & { readonly clientObserver: ClientObserver } = {
+    clientObserver,
     expose: (state) => {
       if (typeof state === 'function') getExposedState = state;
       else throw new TypeError('polder.expose needs a function that returns the state, such as `() => ({ count })`.');

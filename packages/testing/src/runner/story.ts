@@ -12,7 +12,7 @@ import { play } from './run.ts';
 
 /**
  * The maximum number of steps in a story (failure report). Without shrinking, a story can be as long as the whole run,
- * so only its last steps are kept.
+ * so only its faults and its last steps are kept.
  */
 const MAX_STORY_STEPS = 2_000;
 /** If a run has more steps than this, the HTML report contains only the story. */
@@ -43,8 +43,13 @@ export async function narrateRun<T extends ProtocolTypes>(
   const { steps } = storyRecorder;
   // Simulated Node programs get the higher limit. If such a program loops forever, its last steps alone do not show
   // why. The printed story stays short, because repeated steps are collapsed.
-  const story = causalSlice(steps).slice(hasProgramActions(steps) ? -MAX_REPORT_STEPS : -MAX_STORY_STEPS);
+  const maxSteps = hasProgramActions(steps) ? MAX_REPORT_STEPS : MAX_STORY_STEPS;
+  const story = causalSlice(steps).filter((step, index, { length }) => index >= length - maxSteps || isInjected(step));
   return { story, steps: steps.length > MAX_REPORT_STEPS ? story : steps };
+}
+
+function isInjected({ event }: StoryStep): boolean {
+  return event.type === 'fault' || (event.type === 'did' && event.deed.type === 'responseFault');
 }
 
 /** @deprecated Use `RunStory`. */

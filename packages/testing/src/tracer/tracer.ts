@@ -224,9 +224,20 @@ export class Tracer {
     return (action) => {
       if (action.type === 'timer') this.#onTimer(callSite, callSite.isCalledByUserCode, action);
       else if (action.type === 'socket') this.#onSocket(callSite, action);
+      else if (action.type === 'recipe') this.#onRecipe(callSite, action);
       else if (action.type !== 'command') this.report(callSite, action);
       else this.#onStatement(callSite, action);
     };
+  }
+
+  #onRecipe(callSite: CallSite, action: Extract<RawAction, { type: 'recipe' }>): void {
+    // The recipe's own timers explain nothing.
+    this.#deferredTimerReport = null;
+    if (action.attemptOf === undefined) return void this.report(callSite, action);
+    // An attempt does not belong to the operation or the attempt that happened to wake its worker.
+    const task = this.newTask();
+    this.tasks.enterWith(task);
+    this.report({ ...callSite, task, lines: [] }, action);
   }
 
   #onStatement(callSite: CallSite, command: Extract<RawAction, { type: 'command' }>): void {

@@ -11,6 +11,7 @@ import { checkName } from '../shared/arguments.ts';
 import { asLongRunning, type RecipeContext, retryUntilAnswered } from '../shared/context.ts';
 import { errorText } from '../shared/error-text.ts';
 import { DEFAULT_TTL_MS } from '../shared/leases.ts';
+import { findObserver } from '../shared/simulator.ts';
 import { callListenerSafely, TrackedSignal } from '../shared/user-callbacks.ts';
 import { type Ownership } from '../shared/waiter.ts';
 
@@ -264,6 +265,8 @@ class ScheduleRunner {
       release: () => term.release(),
       [Symbol.asyncDispose]: () => term[Symbol.asyncDispose](),
     };
+    const runName = `the run of "${this.key}" that is due at ${dueMs}`;
+    findObserver()?.report(`starts ${runName}`, { attemptOf: runName });
     try {
       await this.#work(run);
       this.#retryCount = 0;

@@ -2,6 +2,7 @@ import { type Condition, createdAt } from '../../store/operations.ts';
 import type { Lease } from '../../store/types.ts';
 import { checkedSignal } from '../../support/checked-signal.ts';
 import { ClientError } from '../../support/error.ts';
+import { findObserver } from './simulator.ts';
 
 /** A key, attached to a lease, that gives its owner an exclusive right: a lock, leadership, or a worker's claims. */
 export class HeldKey {
@@ -11,6 +12,8 @@ export class HeldKey {
   readonly signal: AbortSignal;
   /** A transaction condition that is true while this owner still has the key. */
   readonly held: Condition;
+  /** What the owner holds, as the simulator's stories name it. */
+  readonly #description: string;
   readonly #key: string;
   readonly #lease: Lease;
   readonly #abortController = new AbortController();
@@ -19,9 +22,16 @@ export class HeldKey {
   /** Whether `signal` can no longer change: it was aborted, or the owner has started to release the key. */
   #isSignalFinal = false;
 
-  constructor(key: string, createRevision: number, lease: Lease, abortSources: readonly (AbortSignal | undefined)[]) {
+  constructor(
+    key: string,
+    description: string,
+    createRevision: number,
+    lease: Lease,
+    abortSources: readonly (AbortSignal | undefined)[],
+  ) {
     this.token = createRevision;
     this.held = createdAt(key, createRevision);
+    this.#description = description;
     this.#key = key;
     this.#lease = lease;
     // The callback runs whenever the state of `signal` is read. It reads `lease.lost.aborted` for its side effect: the
@@ -60,6 +70,7 @@ export class HeldKey {
 
   /** Must be called before the owner deletes the key, so that the deletion does not abort `signal`. */
   beginRelease(): void {
+    if (!this.#isSignalFinal) findObserver()?.report(`releases ${this.#description}`);
     this.#isSignalFinal = true;
   }
 
@@ -73,7 +84,9 @@ export class HeldKey {
     // Set the flag first, because reading `signal.aborted` would otherwise call this method again.
     this.#isSignalFinal = true;
     this.#abortController.abort(reason);
+    if (!this.isLost) return;
+    findObserver()?.report(`loses ${this.#description}`, { isLoss: true });
     // A lost key needs no release.
-    if (this.isLost) this.#releaseController.abort();
+    this.#releaseController.abort();
   }
 }

@@ -12,8 +12,11 @@ import { abortError, type RecipeContext, retryUntilAnswered, trackPendingWork } 
 import { HeldKey } from './held-key.ts';
 import { closeLease, grantLease, revokeInBackground } from './leases.ts';
 import { listAndWatch, type RangeState, singleKeySpan, waitForChange, waitForDeletion } from './list-and-watch.ts';
+import { findObserver } from './simulator.ts';
 
 export interface AcquireOptions {
+  /** What is acquired, as the simulator's stories name it. */
+  readonly description: string;
   readonly ttlMs: number;
   /** The value of the waiter's key, such as the leader's address. */
   readonly value: string;
@@ -44,8 +47,11 @@ export async function acquire(context: RecipeContext, name: string, options: Acq
     try {
       const waiterEntry = await new Waiter(context, name, lease, options).waitUntilAcquired(waitController.signal);
       // The lease may have expired during a process pause. The getter `lost.aborted` checks the clock to detect that.
-      if (waiterEntry !== null && !lease.lost.aborted)
-        return new Ownership(context, waiterEntry, lease, options.ownershipSignal);
+      if (waiterEntry !== null && !lease.lost.aborted) {
+        const ownership = new Ownership(context, waiterEntry, lease, options);
+        findObserver()?.report(`acquires ${options.description} with token ${ownership.token}`);
+        return findObserver()?.deliver(ownership) ?? ownership;
+      }
     } catch (error) {
       const isLeaseLost = lease.lost.aborted || (error instanceof ClientError && error.code === 'LeaseLost');
       if (signal.aborted || !isLeaseLost) {
@@ -92,6 +98,7 @@ class Waiter {
       const predecessors = this.#findPredecessors(ownEntry, result);
       if (predecessors.length < holders) return { entry: ownEntry, revision: result.revision };
       if (isTryOnly) throw acquireTimeoutError(this.#name);
+      findObserver()?.report(`waits for ${this.#options.description}`);
       await this.#waitForRoom(predecessors, holders, result.revision, signal);
       result = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
     }
@@ -145,8 +152,14 @@ export class Ownership extends HeldKey implements LockHandle {
   readonly #context: RecipeContext;
   readonly #lease: Lease;
 
-  constructor(context: RecipeContext, waiterEntry: WaiterEntry, lease: Lease, ownershipSignal?: AbortSignal) {
-    super(waiterEntry.entry.key, waiterEntry.entry.createRevision, lease, [context.closeSignal, ownershipSignal]);
+  constructor(
+    context: RecipeContext,
+    waiterEntry: WaiterEntry,
+    lease: Lease,
+    { description, ownershipSignal }: AcquireOptions,
+  ) {
+    const { entry } = waiterEntry;
+    super(entry.key, description, entry.createRevision, lease, [context.closeSignal, ownershipSignal]);
     this.#context = context;
     this.#lease = lease;
     void this.#watch(waiterEntry);

@@ -110,6 +110,15 @@ export type ProgramAction<Data = string> =
     }
   /** An injected fault: a response from `peer` stays unread for `pauseUs`, or is lost if that is null. */
   | { readonly type: 'responseFault'; readonly peer: string; readonly pauseUs: number | null }
+  /** What a lock, a queue or another recipe of Polder's client does. `data` is a phrase whose subject is the member. */
+  | {
+      readonly type: 'recipe';
+      readonly data: Data;
+      /** Identifies the job or the scheduled run, if an attempt of it starts. */
+      readonly attemptOf?: string;
+      /** Whether a lease is lost, or something that it protected. */
+      readonly isLoss?: boolean;
+    }
   /** An uncaught error. */
   | { readonly type: 'throw'; readonly data: Data }
   /** A statement or command, with its outcome. `target` is its receiver, such as a database. */

@@ -5,9 +5,11 @@ import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { argumentChecks, PolderError } from '@polder/core/base';
 import type { Host } from '../../runtime/host.ts';
+import type { ClientObserver } from '../client-observer.ts';
 import { toHostPath, toSimulatedPath } from '../files/host-paths.ts';
 import { findPackageRoot, ProgramFiles } from '../files/program-files.ts';
 import type { Connection } from '../network/connection.ts';
+import type { HostNames } from '../network/host-names.ts';
 import type { Executable } from '../processes/machine.ts';
 import { STUBS } from '../stubs/stubs.ts';
 import { Loader, type LoaderOptions } from './loader.ts';
@@ -38,8 +40,17 @@ export interface Harness {
   readonly stubs: Readonly<Record<string, Stub>>;
   /** Called at each start. `load` runs the preloaded modules and the program. */
   readonly wrapLoad: (load: () => Promise<void>, loader: Loader, host: Host) => Promise<void>;
-  /** Called on any member when data arrives on a connection that the member has opened. */
-  readonly onResponse?: (connection: Connection, host: Host) => void;
+  /** Called on any member but a quiet one, when data arrives on a connection that the member has opened. */
+  readonly onResponse?: (connection: Connection, receiver: Receiver) => void;
+  /** Called before a Polder client returns a result. Returns for how many microseconds to withhold it. */
+  readonly onResult?: (receiver: Receiver) => number;
+}
+
+/** The member at which a response arrives. */
+export interface Receiver {
+  readonly host: Host;
+  readonly hostNames: HostNames;
+  readonly clientObserver: ClientObserver;
 }
 
 export const NO_HARNESS: Harness = { stubs: {}, wrapLoad: (load) => load() };

@@ -12,6 +12,8 @@ const WIRE_LENGTH_DELIMITED = 2;
 const PROBES = ['MemberList', 'Status'];
 /** The key of etcd's `TxnResponse.succeeded`. It follows the header, and is omitted if false. */
 const SUCCEEDED_KEY = 0x10;
+/** The keys that `job.held`, `job.done`, `add` and `transact` put into the program's own transactions. */
+const RECIPE_KEY = /\bqueues\/[^/]+\/(?:\.v3|ids|turns)\/|\bpolder\/once\//;
 
 export function reportGrpcCall(stream: ClientHttp2Stream, peer: string, path: string, report: ReportAction): void {
   const line = path.slice(path.lastIndexOf('/') + 1);
@@ -58,7 +60,10 @@ function listTexts(message: Uint8Array): string[] | null {
       if (wireType !== WIRE_LENGTH_DELIMITED) return null;
       const field = reader.bytes();
       const text = Buffer.from(field).toString();
-      texts.push(...(/^[^\p{Cc}\ufffd]+$/u.test(text) ? [text] : (listTexts(field) ?? [])));
+      const isText = /^[^\p{Cc}\ufffd]+$/u.test(text);
+      // A key precedes its value, which is omitted with it.
+      if (isText && texts.length === 0 && RECIPE_KEY.test(text)) return [];
+      texts.push(...(isText ? [text] : (listTexts(field) ?? [])));
     }
   } catch {
     return null;

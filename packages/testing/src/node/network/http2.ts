@@ -29,8 +29,9 @@ export function createHttp2Module(context: Context): Record<string, unknown> {
     const isQuiet = hostNames.findMembers(hostname).some((member) => hostNames.isQuiet(member));
     session.request = (...requestArgs) => {
       const stream = withVirtualTimeout(request(...requestArgs), context);
-      const report = isQuiet ? context.host.createCallSiteReporter() : null;
-      if (report !== null) reportGrpcCall(stream, hostname, String(stream.sentHeaders[':path']), report);
+      const path = String(stream.sentHeaders[':path']);
+      const report = isQuiet && !context.network.isHiddenCall(path) ? context.host.createCallSiteReporter() : null;
+      if (report !== null) reportGrpcCall(stream, hostname, path, report);
       return stream;
     };
     return adaptSession(session, context);

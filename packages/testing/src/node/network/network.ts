@@ -40,6 +40,8 @@ export class Network {
   readonly address: string;
   /** Whether a process has loaded `node:http2`. */
   hasHttp2 = false;
+  /** Whether stories omit the gRPC call to a quiet host that is being made. */
+  isHiddenCall: (path: string) => boolean = () => false;
   #host: Pick<Host, 'member' | 'members' | 'draw' | 'nowUs' | 'send' | 'setTimer'>;
   readonly #transport: Transport;
   readonly #connections = new Map<number, Connection>();

@@ -20,7 +20,7 @@ import type { Exports } from '../../node/not-simulated.ts';
 import { type ProgramOptions, programWithHarness } from '../../node/program.ts';
 import { withRealGlobals } from '../../runtime/globals.ts';
 import { play } from '../run.ts';
-import { BODY_FAULTS, type BodyFault, FaultInjector, MAX_PAUSE_US } from './fault-injector.ts';
+import { BODY_FAULTS, type BodyFault, FaultInjector, MAX_PAUSE_US, type ResponseCounts } from './fault-injector.ts';
 import { warnAboutHooks } from './hook-warning.ts';
 import { type TestBody, TestCollector } from './runner-stubs.ts';
 
@@ -34,7 +34,8 @@ export interface BodyOptions extends Omit<LoadOptions, 'starts'>, Pick<ProgramOp
   readonly fixture?: () => unknown;
   /**
    * Each seed injects at most one of these faults, until the body ends or calls `stopFaults`. Default: none.
-   * - `pause`: the code that waits for a response gets it up to 65 s late, while other connections continue.
+   * - `pause`: the code that waits for a response gets it up to 65 s late, while other connections continue. The
+   *   Polder leases that its machine has at that moment are not renewed meanwhile.
    * - `lostResponse`: the server handles a request, but the client gets `ECONNRESET`.
    */
   readonly faults?: readonly BodyFault[];
@@ -118,7 +119,7 @@ class BodyHarness implements Harness {
   /** Set only during `checkTestExists`. Called with the number of tests whose name matches. */
   #onCollected: ((count: number) => void) | null = null;
   #faults: readonly BodyFault[] = [];
-  #expectedResponses = 0;
+  #expectedResponses: ResponseCounts = new Map();
   #currentRun: { readonly collector: TestCollector; readonly injector: FaultInjector } | null = null;
   #hasWarnedAboutHooks = false;
 
@@ -148,22 +149,26 @@ class BodyHarness implements Harness {
   async enableFaults(faults: readonly BodyFault[], dryRun: () => Promise<unknown>): Promise<void> {
     await dryRun();
     this.#faults = faults;
-    this.#expectedResponses = this.#currentRun?.injector.responseCount ?? 0;
-    if (this.#expectedResponses === 0)
+    this.#expectedResponses = this.#currentRun?.injector.responseCounts ?? new Map();
+    if (this.#expectedResponses.size === 0)
       console.warn(
         `${this.#fullName}: The body received no response over a connection, so \`faults\` has nothing to hit.`,
       );
   }
 
-  readonly onResponse: NonNullable<Harness['onResponse']> = (connection, host) => {
+  readonly onResponse: NonNullable<Harness['onResponse']> = (connection, receiver) => {
     const phase = this.#currentRun?.collector.phase;
-    if (phase === 'body') this.#currentRun?.injector.onResponse(connection, host);
+    if (phase === 'body') this.#currentRun?.injector.onResponse(connection, receiver);
     // `watchRealConnections` misses hooks that run after the test, or that use a connection which is already open.
-    const isHookUsingHost = phase === 'hooks' && host.member === BODY_MEMBER && connection.peer !== BODY_MEMBER;
+    const isHookUsingHost =
+      phase === 'hooks' && receiver.host.member === BODY_MEMBER && connection.peer !== BODY_MEMBER;
     if (!isHookUsingHost || this.#hasWarnedAboutHooks) return;
     this.#hasWarnedAboutHooks = true;
     withRealGlobals(() => warnAboutHooks(`${this.#fullName}: A hook uses one of the test's hosts.`));
   };
+
+  readonly onResult: NonNullable<Harness['onResult']> = (receiver) =>
+    this.#currentRun?.collector.phase === 'body' ? this.#currentRun.injector.onResult(receiver) : 0;
 
   readonly wrapLoad: Harness['wrapLoad'] = async (load, loader, host) => {
     const sleep = (us: number): Promise<void> => new Promise((done) => void host.setTimer(us, done));

@@ -198,8 +198,8 @@ const MAX_SIMILAR_LINES = 3;
 /** This many lines at the end are never collapsed. */
 const UNCOLLAPSED_TAIL_LINES = 6;
 
-/** Collapses report lines that differ from earlier ones only in their numbers. */
-export function abridge(lines: readonly StoryMoment[]): StoryMoment[] {
+/** Collapses report lines that differ from earlier ones only in their numbers, except for `faultLines`. */
+export function abridge(lines: readonly StoryMoment[], faultLines: ReadonlySet<StoryMoment>): StoryMoment[] {
   const countByPattern = new Map<string, number>();
   const abridged: StoryMoment[] = [];
   let skipped: StoryMoment[] = [];
@@ -216,7 +216,7 @@ export function abridge(lines: readonly StoryMoment[]): StoryMoment[] {
     const pattern = line.text.replace(/\d+/g, '#');
     const count = (countByPattern.get(pattern) ?? 0) + 1;
     countByPattern.set(pattern, count);
-    if (count > MAX_SIMILAR_LINES && i < lines.length - UNCOLLAPSED_TAIL_LINES) {
+    if (count > MAX_SIMILAR_LINES && i < lines.length - UNCOLLAPSED_TAIL_LINES && !faultLines.has(line)) {
       skipped.push(line);
       continue;
     }

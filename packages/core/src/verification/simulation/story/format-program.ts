@@ -15,7 +15,7 @@ import {
   type StoryMoment,
 } from './format.ts';
 import { hasProgramActions } from './program-slice.ts';
-import type { StoryEvent, StoryStep } from './step.ts';
+import { isFaultStep, type StoryEvent, type StoryStep } from './step.ts';
 
 type ActionEvent = Extract<StoryEvent, { type: 'did' }>;
 type ActionOfType<Type extends ProgramAction['type']> = Extract<ProgramAction, { type: Type }>;
@@ -30,15 +30,15 @@ interface ReportEntry extends StoryMoment {
   /** The members, source lines and HTTP statuses involved. Entries that differ in these are never merged. */
   readonly origin: string;
   readonly isFault: boolean;
-  /** Whether the entry is kept when the middle of a long story is left out. */
-  readonly isEssential?: boolean;
+  /** Whether the entry is about a lost lease, or about a job that started more than once. */
+  readonly isNotable?: boolean;
   readonly lines: readonly SourceLine[];
 }
 
 /**
  * Formats the steps as sentences, in order. Consecutive steps of one member become one entry of the report. If there
  * are more than `maxEntries`, recurring entries are collapsed. If that is not enough, some entries are omitted, but
- * never the last ones.
+ * never the faults or the last entries.
  */
 export function narrateStory(
   steps: readonly StoryStep[],
@@ -53,7 +53,11 @@ export function narrateStory(
  * finite.
  */
 function formatProgramSteps(steps: readonly StoryStep[], maxEntries: number): ReportEntry[] {
-  const allEntries = groupIntoEntries(steps);
+  const entries = groupIntoEntries(steps);
+  const notable = new Set(entries.filter(({ isNotable }) => isNotable).slice(-maxEntries));
+  const allEntries = entries.map((entry) =>
+    entry.isFault || notable.has(entry) ? { ...entry, dedupText: null } : { ...entry, isNotable: false },
+  );
 
   let visibleEntries =
     maxEntries === Number.POSITIVE_INFINITY
@@ -61,21 +65,20 @@ function formatProgramSteps(steps: readonly StoryStep[], maxEntries: number): Re
       : collapseRecurring(allEntries, ({ dedupText }, faultCount) => `${faultCount} ${dedupText}`);
   if (visibleEntries.length > maxEntries) visibleEntries = collapseRecurring(allEntries, keyIgnoringConnections);
   if (visibleEntries.length > maxEntries) visibleEntries = collapseRecurring(allEntries, keyIgnoringValues);
-  if (visibleEntries.length > maxEntries) {
-    const [head, tail] = [
-      visibleEntries.slice(0, maxEntries >> 2),
-      visibleEntries.slice((maxEntries >> 2) - maxEntries),
-    ];
-    const essential = visibleEntries.slice(head.length, -tail.length).filter(({ isEssential }) => isEssential);
-    const text = `Until here, ${plural(visibleEntries.length - maxEntries - essential.length, 'moment')} left out.`;
-    visibleEntries = [
-      ...head,
-      ...essential,
-      { atUs: tail[0]?.atUs ?? 0, text, dedupText: null, origin: '', isFault: false, lines: [] },
-      ...tail,
-    ];
-  }
-  return visibleEntries;
+  return visibleEntries.length > maxEntries ? omitMiddle(visibleEntries, maxEntries) : visibleEntries;
+}
+
+/** Keeps the faults and the notable entries. The first and last other entries get what remains of `maxEntries`. */
+function omitMiddle(entries: readonly ReportEntry[], maxEntries: number): ReportEntry[] {
+  const others = entries.filter(({ isFault, isNotable }) => !isFault && isNotable !== true);
+  const keptCount = Math.max(maxEntries - (entries.length - others.length), Math.ceil(maxEntries / 4));
+  const omitted = others.slice(keptCount >> 2, (keptCount >> 2) - keptCount);
+  const omittedSet = new Set(omitted);
+  const text = `Until here, ${plural(omitted.length, 'moment')} left out.`;
+  return entries.flatMap((entry, index) => {
+    if (entry === omitted.at(-1)) return { ...entry, atUs: (entries[index + 1] ?? entry).atUs, text, lines: [] };
+    return omittedSet.has(entry) ? [] : entry;
+  });
 }
 
 /** Returns the source lines that the output of `narrateStory` mentions, sorted by file and line. */
@@ -99,6 +102,10 @@ function groupIntoEntries(steps: readonly StoryStep[]): ReportEntry[] {
     if (group !== undefined && belongsToSameEntry(group, step)) group.push(step);
     else groups.push([step]);
   }
+  const repeatedJobs = findRepeatedJobs(steps);
+  const isNotable = ({ event }: StoryStep): boolean =>
+    event.type === 'did' &&
+    (repeatedJobs.has(event.attemptOf) || (event.deed.type === 'recipe' && event.deed.isLoss === true));
   return groups.map((group) => {
     const [first] = group;
     const text = isProgramStep(first)
@@ -113,10 +120,21 @@ function groupIntoEntries(steps: readonly StoryStep[]): ReportEntry[] {
       dedupText,
       origin,
       lines,
-      isFault: ['fault', 'healed'].includes(first.event.type),
-      isEssential: group.some(({ event }) => event.type === 'did' && event.deed.type === 'responseFault'),
+      isFault: group.some(isFaultStep),
+      isNotable: group.some(isNotable),
     };
   });
+}
+
+/** Returns the jobs and scheduled runs that start more than once. */
+function findRepeatedJobs(steps: readonly StoryStep[]): ReadonlySet<string | undefined> {
+  const started = new Set<string>();
+  const repeated = new Set<string>();
+  for (const { event } of steps) {
+    const job = event.type === 'did' && event.deed.type === 'recipe' ? event.deed.attemptOf : undefined;
+    if (job !== undefined) (started.has(job) ? repeated : started).add(job);
+  }
+  return repeated;
 }
 
 /**
@@ -144,11 +162,12 @@ function belongsToSameEntry(group: readonly [StoryStep, ...StoryStep[]], next: S
   if (!isProgramStep(first) || !isProgramStep(next) || next.member !== first.member) return false;
   const actionStep = group.find(({ event }) => event.type === 'did');
   if (next.event.type !== 'did') return actionStep?.event.type !== 'did' || !actionStep.event.byClient;
-  if (isTimerExpiry(next.event.deed)) return false;
+  if (beginsEntry(next.event.deed)) return false;
   return actionStep === undefined ? !next.event.byClient : formatSubject(actionStep) === formatSubject(next);
 }
 
-function isTimerExpiry(action: ProgramAction): boolean {
+function beginsEntry(action: ProgramAction): boolean {
+  if (action.type === 'recipe') return action.attemptOf !== undefined;
   return action.type === 'timer' && action.action === 'expire';
 }
 
@@ -289,6 +308,8 @@ function formatAction(
       return deed.pauseUs === null
         ? `loses a response from ${deed.peer} (an injected fault)`
         : `pauses for ${formatDuration(deed.pauseUs)} before it reads a response from ${deed.peer}`;
+    case 'recipe':
+      return toPrintable(deed.data);
     case 'throw':
       return `throws ${formatData(deed.data)}`;
     case 'command': {

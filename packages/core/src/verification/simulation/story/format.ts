@@ -5,7 +5,7 @@ import { describeFault, type Fault } from '../faults/index.ts';
 import type { Json } from '../protocol.ts';
 import type { ClientOperation } from '../workloads/index.ts';
 import { abridge } from './causal-slice.ts';
-import type { StateChange, StoryMessage, StoryStep } from './step.ts';
+import { isFaultStep, type StateChange, type StoryMessage, type StoryStep } from './step.ts';
 
 /** One timestamped line of the report. */
 export interface StoryMoment {
@@ -26,25 +26,30 @@ export function formatProtocolSteps(
   steps: readonly StoryStep[],
   maxLines: number = Number.POSITIVE_INFINITY,
 ): StoryMoment[] {
-  const lines = formatAllLines(steps);
+  const { lines, faultLines } = formatAllLines(steps);
   if (lines.length <= maxLines) return lines;
-  const abridged = abridge(lines);
+  const abridged = abridge(lines, faultLines);
   if (abridged.length <= maxLines) return abridged;
   const lastLines = abridged.slice(-maxLines);
-  return [{ atUs: lastLines[0]?.atUs ?? 0, text: 'Earlier moments are left out.' }, ...lastLines];
+  const earlierFaults = abridged.slice(0, -maxLines).filter((line) => faultLines.has(line));
+  const text = earlierFaults.length === 0 ? 'Earlier moments are left out.' : 'Other earlier moments are left out.';
+  return [...earlierFaults, { atUs: lastLines[0]?.atUs ?? 0, text }, ...lastLines];
 }
 
-function formatAllLines(steps: readonly StoryStep[]): StoryMoment[] {
+function formatAllLines(steps: readonly StoryStep[]): { lines: StoryMoment[]; faultLines: Set<StoryMoment> } {
+  const faultLines = new Set<StoryMoment>();
   const lines: StoryMoment[] = [];
   const lateAfterUs = computeLateThresholdUs(steps);
   for (let start = 0; start < steps.length; ) {
     const first = steps[start] as StoryStep;
     let end = start + 1;
     while (end < steps.length && belongsOnSameLine(first, steps[end] as StoryStep)) end++;
-    lines.push({ atUs: first.atUs, text: formatLine(steps.slice(start, end), lateAfterUs) });
+    const line = { atUs: first.atUs, text: formatLine(steps.slice(start, end), lateAfterUs) };
+    lines.push(line);
+    if (isFaultStep(first)) faultLines.add(line);
     start = end;
   }
-  return lines;
+  return { lines, faultLines };
 }
 
 /** Returns the latency above which a message is described as late: five times the median. */

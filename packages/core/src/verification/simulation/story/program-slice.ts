@@ -95,25 +95,41 @@ function toMemberTimeKey({ member, atUs }: StoryStep): string {
 
 /**
  * Returns the causal past of the violation. Any earlier action may have changed a program's memory, so an action
- * depends both on its recorded causes and on everything that its member did before.
+ * depends both on its recorded causes and on everything that its member did before. What a quiet host does is not
+ * recorded, so each use of one depends on all earlier uses.
  */
 function findCausalPast(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
   const causeIds = new Set(violation.causes);
   const members = new Set(isHistoryViolation(steps, violation) ? [] : steps.map(({ member }) => member));
   const operations = new Set<number>();
   const causalPastIds = new Set([violation.id]);
+  let dependsOnQuietHost = false;
   for (let id = violation.id - 1; id >= 0; id--) {
     const { member, causes, asked, event } = steps[id] as StoryStep;
     const isProgramStep =
       event.type === 'changed' || event.type === 'leads' || (event.type === 'did' && !event.byClient);
-    const isInCausalPast = causeIds.has(id) || operations.has(asked) || (isProgramStep && members.has(member));
+    const isInCausalPast =
+      causeIds.has(id) ||
+      operations.has(asked) ||
+      (isProgramStep && members.has(member)) ||
+      (dependsOnQuietHost && usesQuietHost(event));
     if (!isInCausalPast || FRAME_EVENTS.includes(event.type)) continue;
     causalPastIds.add(id);
+    dependsOnQuietHost ||= usesQuietHost(event);
     if (isProgramStep) members.add(member);
     if (asked >= 0) operations.add(asked);
     for (const cause of causes) causeIds.add(cause);
   }
   return causalPastIds;
+}
+
+/** Whether the event is a recipe's action, or a message whose other end is not recorded. */
+function usesQuietHost(event: StoryEvent): boolean {
+  if (event.type !== 'did' || event.byClient) return false;
+  const { deed, sent, tookUs } = event;
+  if (deed.type === 'request') return deed.action === 'send' && tookUs === 0;
+  if (deed.type === 'response') return deed.action === 'receive' && deed.error === undefined && sent < 0;
+  return deed.type === 'recipe';
 }
 
 /**

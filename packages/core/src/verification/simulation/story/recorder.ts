@@ -12,7 +12,7 @@
  */
 import { checkArgument, objectWith } from '../../../base/argument-checks.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
-import type { ActionReport } from '../program-action.ts';
+import type { ActionReport, ProgramAction } from '../program-action.ts';
 import type { Activity, Json, ProtocolTypes } from '../protocol.ts';
 import type { Run } from '../search/run.ts';
 import type { TracedViolation } from '../search/trace.ts';
@@ -197,6 +197,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
       deed: action,
       lines,
       ...this.#getClient(invocationStep),
+      ...this.#getAttempt(action, sendStep ?? this.steps[previousStepId]),
       byClient,
       tookUs: durationUs,
       sent: sendStepId,
@@ -207,6 +208,12 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     if (action.type === 'command') this.steps[step] = { ...(this.steps[step] as StoryStep), asked: invocationStep };
     this.#actionSteps.set(report.number, step);
     record.triggers = [step];
+  }
+
+  #getAttempt(action: ProgramAction, cause: StoryStep | undefined): { readonly attemptOf?: string } {
+    const inherited = cause?.event.type === 'did' ? cause.event.attemptOf : undefined;
+    const attemptOf = (action.type === 'recipe' ? action.attemptOf : undefined) ?? inherited;
+    return attemptOf === undefined ? {} : { attemptOf };
   }
 
   #getClient(invocationStep: number): { readonly forClient?: number } {

@@ -77,6 +77,8 @@ export type StoryEvent =
       readonly lines: readonly SourceLine[];
       /** The client whose operation caused the action, if any. */
       readonly forClient?: number;
+      /** The job or the scheduled run whose attempt caused the action, if any. */
+      readonly attemptOf?: string;
       /** Whether client code performed the action, rather than the program under test. */
       readonly byClient: boolean;
       /**
@@ -125,6 +127,11 @@ export interface StoryStep {
   /** ID of the client invocation that caused this step, directly or indirectly, or -1 if there is none. */
   readonly asked: number;
   readonly event: StoryEvent;
+}
+
+/** Whether the step is a fault or a repair. A shortened story keeps all of these. */
+export function isFaultStep({ event }: StoryStep): boolean {
+  return event.type === 'did' ? event.deed.type === 'responseFault' : event.type === 'fault' || event.type === 'healed';
 }
 
 type Fields = { readonly [name: string]: Json };

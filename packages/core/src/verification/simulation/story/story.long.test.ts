@@ -184,6 +184,17 @@ describe('a story (the report of a failed run)', () => {
     const text = format(recordStory(registerScenario, { trace: createTrace(script) }).steps);
     expect(text).toMatch(/Until here, \d+ more moments like those before\./);
   });
+
+  it('keeps every fault of a long story', () => {
+    const steps = Array.from({ length: 100 }, (_, id): StoryStep => {
+      const event =
+        id < 5
+          ? ({ type: 'fault', fault: { type: 'pause', member: 1 } } as const)
+          : ({ type: 'timer', name: 'x'.repeat(id) } as const);
+      return { id, atUs: id, member: 1, causes: [], asked: -1, event };
+    });
+    expect(format(steps)).toMatch(/(?:Member 1 is paused.*?){5}earlier moments are left out/s);
+  });
 });
 
 describe.each<[string, Scenario<ProtocolTypes>, string]>([

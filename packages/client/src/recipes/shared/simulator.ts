@@ -1,0 +1,15 @@
+/** What the client knows of the simulator in `@polder/testing`, which gives each program the global `polder`. */
+import type { BasicStore } from '../../store/types.ts';
+
+/** Implemented by `ClientObserver` in `@polder/testing`, which documents each method. */
+interface ClientObserver {
+  wrapStore(store: BasicStore, caller: 'program' | 'recipe'): BasicStore;
+  report(phrase: string, details?: { readonly attemptOf?: string; readonly isLoss?: boolean }): void;
+  trackLease(): { readonly isRenewalPaused: boolean };
+  deliver<T>(result: T): T | Promise<T>;
+}
+
+/** Returns undefined outside the simulator. */
+export function findObserver(): ClientObserver | undefined {
+  return (globalThis as { polder?: { clientObserver?: ClientObserver } }).polder?.clientObserver;
+}

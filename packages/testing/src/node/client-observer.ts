@@ -1,0 +1,102 @@
+/**
+ * The simulator's side of `recipes/shared/simulator.ts` in `@polder/client`. It lets stories tell what locks, queues
+ * and other recipes do, and lets a test body's `pause` hit the holder of a lease.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { ProgramAction } from '@polder/core/simulator';
+import type { Host } from '../runtime/host.ts';
+
+const STORE_METHODS = ['get', 'range', 'put', 'delete', 'txn', 'watch', 'lease', 'close'] as const;
+type StoreMethod = (typeof STORE_METHODS)[number];
+type Store = Readonly<Record<StoreMethod, (...args: unknown[]) => unknown>>;
+type Details = Omit<Extract<ProgramAction, { type: 'recipe' }>, 'type' | 'data'>;
+
+/** Observes the Polder clients of one incarnation of a member. */
+export class ClientObserver {
+  readonly #host: Host;
+  readonly #onResult: (() => number) | null;
+  /** The store method that is running, if stories omit its requests. Set only while a story is recorded. */
+  #hiddenCalls: AsyncLocalStorage<StoreMethod | null> | null = null;
+  #leaseCount = 0;
+  #pause = { leaseCount: 0, untilUs: 0 };
+
+  /** `onResult` is called before the program gets a result, and returns for how many microseconds to withhold it. */
+  constructor(host: Host, onResult: (() => number) | null) {
+    this.#host = host;
+    this.#onResult = onResult;
+  }
+
+  // ── Called by the client ────────────────────────────────────────────────────────────────────────────────────────
+
+  /** Returns a store for the program's keys, or for the recipes' own keys, whose requests stories omit. */
+  wrapStore(store: Store, caller: 'program' | 'recipe'): Store {
+    const call = (method: StoreMethod, args: unknown[]): unknown => {
+      const hiddenCall = caller === 'recipe' ? method : null;
+      const result = this.#run(hiddenCall, () => store[method](...args));
+      if (method === 'watch') return this.#bindWatch(hiddenCall, result as AsyncIterableIterator<unknown>);
+      if (caller === 'recipe' || method === 'close' || this.#onResult === null) return result;
+      return (result as Promise<unknown>).then((value) => this.deliver(value));
+    };
+    return Object.fromEntries(STORE_METHODS.map((name) => [name, (...args) => call(name, args)])) as Store;
+  }
+
+  /** Adds a step to the story. The member is the subject of `phrase`, such as `acquires "tickets"`. */
+  report(phrase: string, details: Details = {}): void {
+    this.#host.createCallSiteReporter()?.({ type: 'recipe', data: phrase, ...details });
+  }
+
+  /** Called for each new lease. The client sends no keep-alive for it while `isRenewalPaused` is true. */
+  trackLease(): { readonly isRenewalPaused: boolean } {
+    const number = ++this.#leaseCount;
+    const isPaused = (): boolean => number <= this.#pause.leaseCount && this.#host.nowUs() < this.#pause.untilUs;
+    return {
+      get isRenewalPaused() {
+        return isPaused();
+      },
+    };
+  }
+
+  /**
+   * Returns a result for the program, late if a pause hits it. A stalled connection would not pause the caller for
+   * long, because the client retries on another one.
+   */
+  deliver<T>(result: T): T | Promise<T> {
+    const pauseUs = this.#onResult?.() ?? 0;
+    return pauseUs === 0 ? result : new Promise((resolve) => void this.#host.setTimer(pauseUs, () => resolve(result)));
+  }
+
+  // ── Called by the simulator ─────────────────────────────────────────────────────────────────────────────────────
+
+  /**
+   * Stops the renewal of all present leases, as a pause of their process would. Later leases are renewed, so that
+   * another task of this process can take over from the paused one.
+   */
+  pauseRenewals(durationUs: number): void {
+    this.#pause = { leaseCount: this.#leaseCount, untilUs: this.#host.nowUs() + durationUs };
+  }
+
+  /** Whether stories omit the gRPC call that is being made. */
+  isHiddenCall(path: string): boolean {
+    if (this.#hiddenCalls === null) return false;
+    // Requests for leases name no key. The client reports when a lease is lost.
+    if (path.startsWith('/etcdserverpb.Lease/')) return true;
+    const method = this.#hiddenCalls.getStore() ?? null;
+    // Any other method sends a `Txn` only as a batch, which may also carry requests of the program.
+    return method !== null && (method === 'txn' || !path.endsWith('/Txn'));
+  }
+
+  #run<T>(hiddenCall: StoreMethod | null, call: () => T): T {
+    if (this.#hiddenCalls === null) {
+      if (this.#host.createCallSiteReporter() === null) return call();
+      this.#hiddenCalls = new AsyncLocalStorage();
+      this.#host.afterRun(async () => this.#hiddenCalls?.disable());
+    }
+    return this.#hiddenCalls.run(hiddenCall, call);
+  }
+
+  /** A watch is a generator, which sends its requests in the context of whoever asks for the next change. */
+  #bindWatch(hiddenCall: StoreMethod | null, watch: Partial<AsyncIterator<unknown>>): unknown {
+    const next = watch.next?.bind(watch);
+    return next === undefined ? watch : Object.assign(watch, { next: () => this.#run(hiddenCall, next) });
+  }
+}
