@@ -20,15 +20,16 @@ import {
   membershipWalkScenario,
   type ProtocolFactory,
   restartsScenario,
+  SEARCH_OPTIONS,
 } from '../store/searches.ts';
-import { SMALL_LOG_OPTIONS, type StoreTypes } from '../store/types.ts';
+import type { StoreTypes } from '../store/types.ts';
 import { kv } from '../store/workloads/kv.ts';
 import { type PaxosSimulationOptions, paxos } from './protocol.ts';
 
 const protocolFactory =
   (options: PaxosSimulationOptions): ProtocolFactory =>
   (members, randomOptions) =>
-    paxos(members, { ...SMALL_LOG_OPTIONS, ...randomOptions, ...options });
+    paxos(members, { ...SEARCH_OPTIONS, ...randomOptions, ...options });
 
 /** Returns the default Paxos scenario, with a random mix of all fault types. */
 export function generalPaxos(
@@ -62,7 +63,7 @@ export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<Store
   return scenario<StoreTypes>({
     name: 'paxos-storm',
     replicas: (seed, members = seed % 3 === 0 ? 3 : 5) =>
-      paxos(members, { ...SMALL_LOG_OPTIONS, durable: seed % 2 === 0, ...options }),
+      paxos(members, { ...SEARCH_OPTIONS, durable: seed % 2 === 0, ...options }),
     clients: 4,
   })
     .workload(kv.registers({ keys: 2 }))

@@ -12,8 +12,8 @@ import {
   membershipWalkScenario,
   type ProtocolFactory,
   restartsScenario,
+  SEARCH_OPTIONS,
 } from '../store/searches.ts';
-import { SMALL_LOG_OPTIONS } from '../store/types.ts';
 import { kv } from '../store/workloads/kv.ts';
 import { withLeases } from '../store/workloads/leases.ts';
 import { type RaftSimulationOptions, type RaftTypes, raft } from './protocol.ts';
@@ -21,7 +21,7 @@ import { type RaftSimulationOptions, type RaftTypes, raft } from './protocol.ts'
 const protocolFactory =
   (options: RaftSimulationOptions): ProtocolFactory =>
   (members, randomOptions) =>
-    raft(members, { ...SMALL_LOG_OPTIONS, ...randomOptions, ...options });
+    raft(members, { ...SEARCH_OPTIONS, ...randomOptions, ...options });
 
 /**
  * Returns the default Raft scenario, with a random mix of all fault types. Use `settings` to get fewer or slower
@@ -37,7 +37,7 @@ export function generalRaft(
 /** Returns the default scenario with a fixed ("steady") membership of three or five members and in-memory stores. */
 export function raftSteady(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   const fixedReplicas = (seed: number, members = seed % 2 === 0 ? 3 : 5) =>
-    raft(members, { ...SMALL_LOG_OPTIONS, ...options });
+    raft(members, { ...SEARCH_OPTIONS, ...options });
   return generalRaft({}, { name: 'raft-steady', replicas: fixedReplicas });
 }
 
@@ -45,13 +45,14 @@ export function raftSteady(options: RaftSimulationOptions = {}): Scenario<RaftTy
 export function raftLeases(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   return scenario<RaftTypes>({
     name: 'raft-leases',
-    replicas: (_, members = 3) => raft(members, options),
+    replicas: (_, members = 3) => raft(members, { checksGuarantees: true, ...options }),
     clients: 6,
     faultPhaseUs: seconds(6),
   })
     .workload(withLeases(kv.registers(), 95))
     .faults(partition(), crash(), pause(), leaderChurn(), leaderReturns(), clock.drift(500), clock.jump(60_000))
     .always(raft.leases)
+    .always({ rule: 'Lease Renewal' })
     .sometimes('the leader changes', raft.leaderChanged)
     .sometimes('a lease is kept alive', hasOccurred('leasesKeptAlive'))
     .sometimes('a lease runs out', hasOccurred('leasesRanOut'))

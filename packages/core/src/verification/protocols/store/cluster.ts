@@ -52,6 +52,8 @@ const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
     largeValues: BOOLEAN,
     holdsLease: BOOLEAN,
     autoReplace: BOOLEAN,
+    checksGuarantees: BOOLEAN,
+    probesReads: BOOLEAN,
     observer: FUNCTION,
     bugHooks: OBJECT,
     sabotage: OBJECT,

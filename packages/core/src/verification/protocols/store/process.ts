@@ -32,6 +32,7 @@ import { omitUndefined } from '../../simulation/optional-fields.ts';
 import type { Control, Environment, Process } from '../../simulation/protocol.ts';
 import { type BugHooks, createEmptyBugHooks, type DiskInterceptor } from './bug-hooks.ts';
 import { FileStorage } from './file-storage.ts';
+import type { GuaranteeChecker } from './guarantees.ts';
 import { LeaseHolder } from './held-lease.ts';
 import type { LeaseSafety } from './lease-invariants.ts';
 import { planChanges } from './membership.ts';
@@ -43,12 +44,15 @@ import { WatchReaders } from './watch-clients.ts';
 
 const MAINTENANCE_INTERVAL_US = 50_000;
 const MAINTENANCE_BATCH_BYTES = 4 * 1024;
+const PROBE_STREAM = 9;
+const PROBE_RAMP_US = 50_000;
 
 /** The invariant checkers of a run. */
 export interface Checkers<Message> {
   readonly invariants: Observer<Message>;
   /** Checks the lease guarantees given to clients. */
   readonly leaseSafety: LeaseSafety;
+  readonly guarantees?: GuaranteeChecker | undefined;
   readonly operator: TrustLogOperator;
   /** Called repeatedly while a member's vote does not count, because its log is suspect. */
   onLogSuspect(member: number): void;
@@ -79,6 +83,7 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
   /** The last proposal, for the injected bug that proposes it again later. */
   #previousProposal: Uint8Array | null = null;
   #nextMaintenanceUs = 0;
+  #lastProbeUs = 0;
 
   /** `directoryOf` returns the data directory ID of a spare member, which is one that waits to be added. */
   constructor(
@@ -122,7 +127,17 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
   }
 
   onFrame(from: number, frame: Uint8Array): void {
+    if (this.#options.probesReads === true) this.#maybeProbeRead();
     this.#driver.onFrame(from, frame);
+  }
+
+  /** The odds grow with the time since the last probe, so a member that was down or paused probes soon. */
+  #maybeProbeRead(): void {
+    const { clock, random } = this.#environment.world;
+    const nowUs = clock.monotonicUs();
+    if (random.below(PROBE_STREAM, 3 * PROBE_RAMP_US) >= Math.min(nowUs - this.#lastProbeUs, PROBE_RAMP_US)) return;
+    this.#lastProbeUs = nowUs;
+    this.#driver.read({ type: 'leaseList' });
   }
 
   onDisk(token: number, result: DiskResult): void {
@@ -231,6 +246,7 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
     this.#requests.serializeFields(field);
     this.#previousProposal = field(orNull(bytes), this.#previousProposal);
     this.#nextMaintenanceUs = field(varint, this.#nextMaintenanceUs);
+    this.#lastProbeUs = field(varint, this.#lastProbeUs);
     this.#leaseHolder?.serializeFields(field);
     this.#storage?.serializeFields(field);
     serializeNested(field, this.#driver);
@@ -278,10 +294,7 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
     const { clock } = this.#environment.world;
     const clients: ClientPort<KvResult, KvResult> = {
       onProposed: (driverId, outcome) => this.#requests.respond(driverId, outcome),
-      onRead: (driverId, outcome) => {
-        this.#leaseHolder?.onRead(clock.monotonicUs(), driverId, outcome, this.#driver);
-        this.#requests.respond(driverId, outcome);
-      },
+      onRead: (driverId, outcome) => this.#onRead(driverId, outcome),
       onChanged: (_, outcome) => {
         if (outcome.type === 'changed') this.#invariants.onMembershipChanged();
       },
@@ -295,7 +308,7 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
       logRules: { ...LOG_RULES, ...this.#bugHooks.logRules },
       codec: this.#protocol.codec,
       queryCodec: requestCodec,
-      createReplica: (outbox) => this.#createReplica(outbox),
+      createReplica: (outbox) => this.#createCheckedReplica(outbox),
       stateMachine: new ObservedStateMachine(member, this.#invariants, this.#stateMachine, (result) =>
         this.#checkers.onResult(result),
       ),
@@ -319,6 +332,25 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
         observer: observer?.(member, () => clock.monotonicUs()),
       }),
     });
+  }
+
+  #onRead(driverId: number, outcome: StoreOutcome): void {
+    const { member, world } = this.#environment;
+    const { guarantees } = this.#checkers;
+    const began = guarantees?.endRead(member, driverId);
+    if (outcome.type === 'answer') guarantees?.checkRead(member, began, outcome.index);
+    const renewalCount = this.#lessor.counts.renewed;
+    this.#leaseHolder?.onRead(world.clock.monotonicUs(), driverId, outcome, this.#driver);
+    this.#requests.respond(driverId, outcome);
+    if (began !== undefined && this.#lessor.counts.renewed > renewalCount)
+      guarantees?.checkRenewal(member, began, this.#driver.status());
+  }
+
+  #createCheckedReplica(outbox: Outbox<Message>): Replica<Message> {
+    const { member, files: disk } = this.#environment;
+    const { guarantees } = this.#checkers;
+    if (guarantees === undefined || disk === undefined) return this.#createReplica(outbox);
+    return guarantees.observe(member, { disk, prefix: '' }, outbox, (checked) => this.#createReplica(checked));
   }
 
   #createReplica(outbox: Outbox<Message>): Replica<Message> {

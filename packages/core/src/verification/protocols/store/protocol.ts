@@ -26,6 +26,7 @@ import type {
   RunContext,
 } from '../../simulation/protocol.ts';
 import { flipBit } from '../../simulation/world/flip-bit.ts';
+import { GuaranteeChecker } from './guarantees.ts';
 import { LeaseLivenessChecker } from './held-lease.ts';
 import { Identities } from './identities.ts';
 import type { StoreInvariants } from './invariants.ts';
@@ -88,6 +89,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   readonly invariants: Invariants;
   /** Checks the lease guarantees given to clients. */
   readonly leaseSafety: LeaseSafety;
+  readonly guarantees: GuaranteeChecker | undefined;
   readonly operator = new TrustLogOperator();
   readonly #leaseLiveness: LeaseLivenessChecker;
   readonly #protocol: LogProtocol<Message, Rules>;
@@ -100,7 +102,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   readonly #identities = new Identities();
 
   constructor(
-    { protocol, newInvariants }: StoreProtocolDefinition<Message, Rules, Invariants>,
+    { name, protocol, newInvariants }: StoreProtocolDefinition<Message, Rules, Invariants>,
     members: number,
     options: StoreOptions<Message, Rules>,
     context: RunContext,
@@ -113,6 +115,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
       initial,
     );
     this.leaseSafety = new LeaseSafety(context);
+    this.guarantees = options.checksGuarantees === true ? new GuaranteeChecker(name, context.violated) : undefined;
     this.#leaseLiveness = new LeaseLivenessChecker(context);
     this.#protocol = protocol;
     this.#options = options;
@@ -168,6 +171,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
 
   onFault(fault: Fault): void {
     this.#leaseLiveness.onFault(fault);
+    if (fault.type === 'misdirect') this.guarantees?.onLyingDisk(this.#identities.get(fault.member).member);
     if ('member' in fault) this.operator.onFault(this.#identities.get(fault.member).member, fault);
   }
 
@@ -307,6 +311,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     this.invariants.serializeFields(field);
     this.leaseSafety.serializeFields(field);
     this.#leaseLiveness.serializeFields(field);
+    this.guarantees?.serializeFields(field);
     this.operator.serializeFields(field);
     this.#identities.serializeFields(field);
     this.#directoryIds = field(jsonMap(), this.#directoryIds);

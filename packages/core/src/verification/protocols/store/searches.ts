@@ -4,7 +4,7 @@
  */
 
 import { LATEST_KV_RULES_VERSION } from '../../../kv/rules.ts';
-import { zeroedLogTail } from '../../simulation/faults/disks-and-clocks.ts';
+import { slowLogRecovery, zeroedLogTail } from '../../simulation/faults/disks-and-clocks.ts';
 import {
   blackout,
   clock,
@@ -28,7 +28,7 @@ import { type Scenario, type Swarm, scenario, swarm } from '../../simulation/sea
 import { hasOccurred, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import { withCompactions } from './large-values.ts';
 import { membershipChange, membershipWalk } from './membership.ts';
-import type { StoreOptions, StoreTypes } from './types.ts';
+import { SMALL_LOG_OPTIONS, type StoreOptions, type StoreTypes } from './types.ts';
 import { kv } from './workloads/kv.ts';
 import { withLeases } from './workloads/leases.ts';
 
@@ -38,15 +38,24 @@ const SPARE_MEMBERS = 6;
 /**
  * Version ("edition") of the default campaign. Edition 2 added the newest state machine version, large values,
  * compactions, a continuously renewed lease, stalled disks, store corruption and automatic replacement of damaged
- * members.
+ * members. Edition 3 added the members' own reads.
  */
-const EDITION = 2;
+const EDITION = 3;
 /** The edition with which the bug detection statistics in zoo/README.md were measured. */
 export const ZOO_SEARCH_SETTINGS = { edition: 1 } as const;
 
 type SeededOptions = Pick<
   StoreOptions<never, never>,
-  'initial' | 'leaseReads' | 'durable' | 'supportedRules' | 'largeValues' | 'holdsLease' | 'repairs' | 'autoReplace'
+  | 'initial'
+  | 'leaseReads'
+  | 'durable'
+  | 'supportedRules'
+  | 'largeValues'
+  | 'holdsLease'
+  | 'repairs'
+  | 'autoReplace'
+  | 'checksGuarantees'
+  | 'probesReads'
 >;
 
 /** Options that match the newest release. `supportedRules` returns the highest supported state machine version. */
@@ -55,6 +64,9 @@ const NEWEST_RELEASE_OPTIONS: SeededOptions = {
   largeValues: true,
   repairs: true,
 };
+
+/** What all searches have in common. */
+export const SEARCH_OPTIONS = { ...SMALL_LOG_OPTIONS, checksGuarantees: true } as const;
 
 /** Creates the protocol for a cluster of the given size. */
 export type ProtocolFactory = (members: number, seededOptions: SeededOptions) => Protocol<StoreTypes>;
@@ -96,6 +108,7 @@ export function defaultCampaign(
  * - Half of the seeds have a fixed membership of three or five. The others start with one to five members and may grow.
  * - A third use lease reads.
  * - Half use a durable store.
+ * - In half, the members probe reads.
  * - Half upgrade to the newest state machine version and write large values. With a fixed membership, these seeds also
  *   let damaged members replace themselves.
  */
@@ -111,6 +124,8 @@ function clusterForSeed(
     leaseReads: (seed >> 2) % 3 === 0,
     durable: Math.floor(seed / 3) % 2 === 1,
     holdsLease: edition > 1,
+    checksGuarantees: edition > 1,
+    probesReads: edition > 2 && (seed >> 4) % 2 === 1,
     ...(isNewestRelease ? NEWEST_RELEASE_OPTIONS : {}),
   };
   if (kind < 2)
@@ -176,11 +191,14 @@ export function badDisksScenario(name: string, createProtocol: ProtocolFactory):
       durable: seed % 8 !== 0,
       holdsLease: true,
       autoReplace: true,
+      probesReads: true,
     });
-  const diskFaults = [disk.stall(), disk.storeRot(), disk.lost(), disk.rot(), zeroedLogTail()].map((each) => ({
-    ...each,
-    weight: 4,
-  }));
+  const diskFaults = [disk.stall(), disk.storeRot(), disk.lost(), disk.rot(), zeroedLogTail(), slowLogRecovery()].map(
+    (each) => ({
+      ...each,
+      weight: 4,
+    }),
+  );
   return scenario<StoreTypes>({ name, replicas, clients: 3 })
     .workload(withCompactions(withLeases(kv.registers({ keys: 3 }))))
     .faults(swarm(...diskFaults, disk.slow(), crash(), pause(), partition(), leaderChurn(), leadershipTransfer()))

@@ -90,6 +90,16 @@ export interface StoreOptions<Message, Rules> {
    * then return to its initial number of voters. Mutually exclusive with `initial`. Default: false.
    */
   readonly autoReplace?: boolean;
+  /**
+   * Whether elections, commits, reads and lease renewals are checked against all disks and members as they happen. A
+   * broken rule is then reported before it does any harm. Default: false, but true in Polder's own searches.
+   */
+  readonly checksGuarantees?: boolean;
+  /**
+   * Whether every member starts linearizable reads of its own, just before random messages arrive. Clients avoid the
+   * members that are most likely to be stale. Only `checksGuarantees` judges these reads. Default: false.
+   */
+  readonly probesReads?: boolean;
   /** Creates an observer for each incarnation of a member. It may read that member's clock. */
   readonly observer?: (member: number, nowUs: () => number) => DriverObserver<Message>;
   /** Injects a bug into every member. */

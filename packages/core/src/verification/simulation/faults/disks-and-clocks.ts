@@ -1,6 +1,7 @@
 import { COUNT, checkArgument } from '../../../base/argument-checks.ts';
 import { segmentNumber } from '../../../log/format.ts';
 import type { DiskOperation } from '../../../world/world.ts';
+import { planSlowInboundLinks } from './networks.ts';
 import { linksBetween } from './partitions.ts';
 import {
   createFaultSource,
@@ -165,6 +166,21 @@ export function zeroedLogTail(): FaultSource {
       ...planImmediately({ type: 'partition', shape: 'isolate', links: linksBetween([lagging], [member, ...others]) }),
       ...powerCut.map((step) => ({ ...step, afterUs })),
     ];
+  });
+}
+
+/** A member restarts with a damaged last write, and recovers behind slow links while its peers keep committing. */
+export function slowLogRecovery(): FaultSource {
+  return createFaultSource('slow log recovery', 1, (context, randomInt) => {
+    const member = pickRandom(context.ids, randomInt);
+    const tail = pickLogTail(context, member, randomInt);
+    if (tail === null || (context.durableSizes(member).get(tail.file) ?? 0) < BLOCK_BYTES) return [];
+    const powerCut = planImmediately(
+      { type: 'crash', member, power: true },
+      { type: 'truncate', member, file: tail.file, bytes: 16, zeroFill: true },
+      { type: 'restart', member },
+    );
+    return [...powerCut, ...planSlowInboundLinks(context, member, randomInt)];
   });
 }
 

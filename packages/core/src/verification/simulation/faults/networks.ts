@@ -1,6 +1,6 @@
 import type { Latency } from '../world/latency.ts';
-import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
-import { createFaultSource, type FaultContext, type FaultSource, type RandomInt } from './source.ts';
+import { LOCAL_LATENCY, type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
+import { createFaultSource, type FaultContext, type FaultSource, type PlannedStep, type RandomInt } from './source.ts';
 
 /** Fault sources that degrade the whole network for a while: loss, duplication, delay, corruption and low bandwidth. */
 export const network = {
@@ -29,6 +29,26 @@ export const network = {
   narrow: (): FaultSource =>
     createNetworkFault('narrow network', 1, (_, randomInt) => ({ bytesPerSecond: 20_000 + randomInt(200_000) })),
 };
+
+/** Frames reach one member late for a while. Its peers carry on, so the replies that it gets are outdated. */
+export function planSlowInboundLinks(
+  { ids, paceUs }: FaultContext,
+  member: number,
+  randomInt: RandomInt,
+): PlannedStep[] {
+  const minUs = 1 + randomInt(paceUs * 2);
+  const slow: Latency = { type: 'uniform', minUs, maxUs: 2 * minUs };
+  const placeOf = ids.map((id) => Number(id === member));
+  const between = [
+    [LOCAL_LATENCY, slow],
+    [LOCAL_LATENCY, LOCAL_LATENCY],
+  ];
+  const weather: NetworkConditions = { ...NORMAL_NETWORK, latency: { type: 'links', placeOf, between } };
+  return [
+    { afterUs: 0, act: { type: 'weather', weather } },
+    { afterUs: paceUs * 6, act: { type: 'weather', weather: NORMAL_NETWORK } },
+  ];
+}
 
 /** Creates a source that degrades the network and later restores it. A `weather` fault sets the network conditions. */
 function createNetworkFault(

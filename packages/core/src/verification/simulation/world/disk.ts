@@ -222,6 +222,15 @@ export class SimulatedDisk extends SerializableState {
     return sizes;
   }
 
+  /**
+   * Returns the bytes of a file that are certain to survive a power loss, or null if its name is not. The view is valid
+   * until the disk changes.
+   */
+  durableContents(file: string): Uint8Array | null {
+    const content = this.#directory.get(file);
+    return content !== undefined && this.#durableDirectory.get(file) === content ? content.durableView : null;
+  }
+
   /** Returns the bytes of a file as a reader sees them now. */
   contents(file: string): Uint8Array | null {
     return this.#directory.get(file)?.visible.slice() ?? null;
@@ -390,6 +399,10 @@ class Content extends SerializableState {
     return this.#durable.length;
   }
 
+  get durableView(): Uint8Array {
+    return this.#durable.view;
+  }
+
   /** Performs a misdirected append: writes the bytes at `offset`, and extends the file with zeros. */
   appendAt(offset: number, bytes: Uint8Array): void {
     this.append(new Uint8Array(bytes.length));
@@ -486,6 +499,10 @@ class GrowableBytes extends SerializableState {
     return this.#length;
   }
 
+  get view(): Uint8Array {
+    return this.#bytes.subarray(0, this.#length);
+  }
+
   /** Writes bytes. A gap before `offset` reads as zeros. */
   write(offset: number, bytes: Uint8Array): void {
     if (offset + bytes.length > this.#length) this.resize(offset + bytes.length);
@@ -512,7 +529,7 @@ class GrowableBytes extends SerializableState {
 
   /** Replaces the contents with a copy of `other`. */
   copy(other: GrowableBytes): void {
-    this.#assign(other.#bytes.subarray(0, other.#length));
+    this.#assign(other.view);
   }
 
   #assign(bytes: Uint8Array): void {

@@ -2,8 +2,10 @@
  * Injected bugs in how members cope with disks that hang, are corrupted or are lost. In each definition, `breaks`
  * describes the bug, `change` injects it, and `directed` names the special scenario required to expose it.
  */
+import { LOG_END_BATCH } from '../../../../consensus/reads.ts';
 import { STALL_RULES } from '../../../../driver/stall-detector.ts';
 import { disk } from '../../../simulation/faults/index.ts';
+import { intercept } from '../../store/observed.ts';
 import type { RaftBugHooks } from '../protocol.ts';
 import { raftBadDisks } from '../searches.ts';
 import { defineRaftBugs } from './define-raft-bugs.ts';
@@ -11,6 +13,18 @@ import { defineRaftBugs } from './define-raft-bugs.ts';
 const BAD_DISK_SCENARIO = {
   why: 'in the default scenario, only one seed in eight has checksums and can corrupt the on-disk store',
   search: (bugHooks: RaftBugHooks) => raftBadDisks({ bugHooks }),
+};
+
+const releaseUnsentReadsAtLogEnd: RaftBugHooks['replica'] = (replica, outbox) => {
+  const unsentReads: number[] = [];
+  return intercept(replica, (event, forward) => {
+    forward(event);
+    if (event.type === 'read') unsentReads.push(event.id);
+    if (event.type === 'flush') unsentReads.length = 0;
+    if (event.type !== 'receive' || event.message.type !== 'readIndexReply') return;
+    const { batch, index } = event.message;
+    if (batch === LOG_END_BATCH) for (const id of unsentReads) outbox.put({ type: 'readReady', id, index });
+  });
 };
 
 export const BAD_DISK_BUGS = defineRaftBugs({
@@ -28,6 +42,12 @@ export const BAD_DISK_BUGS = defineRaftBugs({
       why: 'a majority must stay healthy for a whole TTL, which is rare among other faults',
       search: (bugHooks) => raftBadDisks({ bugHooks }).faults(disk.stall()),
     },
+  },
+  'log-end-releases-reads': {
+    breaks: 'the reply about the end of the log, which a member with a suspect log requests, releases unsent reads',
+    source: 'core/src/consensus/raft/SPEC.md, "A suspect log"',
+    change: { replica: releaseUnsentReadsAtLogEnd },
+    directed: { ...BAD_DISK_SCENARIO, why: 'the default scenario seldom leaves a log suspect' },
   },
   'store-ignores-its-checksums': {
     breaks: 'a store returns a record whose checksum is wrong',

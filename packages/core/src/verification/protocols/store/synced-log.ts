@@ -1,0 +1,74 @@
+import { ByteReader } from '../../../base/bytes.ts';
+import { type FieldSerializer, SerializableState, sortedMap, varint } from '../../../consensus/codecs.ts';
+import { readBatch, SEGMENT_HEADER_BYTES, segmentName, segmentNumber } from '../../../log/format.ts';
+import { readRecord } from '../../../log/records.ts';
+import type { SimulatedDisk } from '../../simulation/world/disk.ts';
+
+/** Where a member keeps its log. `prefix` precedes the names of its files. */
+export interface LogLocation {
+  readonly disk: SimulatedDisk;
+  readonly prefix: string;
+}
+
+/**
+ * What a member has ever synced to its log. It is read from the bytes that would survive a power cut, so it does not
+ * depend on what the member believes. Later damage to the disk does not undo it.
+ */
+export class SyncedLog extends SerializableState {
+  /** The highest synced term, or ballot in Paxos. */
+  term = 0;
+  /** For each uncommitted index, the highest term or ballot with which an entry was synced there. */
+  termsByIndex = new Map<number, number>();
+  #segment = 1;
+  #offset = 0;
+
+  /** Starts again at the oldest segment, because a restart may have truncated the log. */
+  rewind({ disk, prefix }: LogLocation): void {
+    const names = [...disk.names()].filter((name) => name.startsWith(prefix));
+    const segments = names.flatMap((name) => segmentNumber(name.slice(prefix.length)) ?? []);
+    this.#segment = segments.length === 0 ? 1 : Math.min(...segments);
+    this.#offset = 0;
+  }
+
+  /** Reads the batches that have become durable since the last call. */
+  advance(location: LogLocation, committedIndex: number): void {
+    const { disk, prefix } = location;
+    if (disk.find(prefix + segmentName(this.#segment)) === undefined) this.rewind(location);
+    for (;;) {
+      const bytes = disk.durableContents(prefix + segmentName(this.#segment));
+      if (bytes !== null) this.#readSegment(bytes, committedIndex);
+      if (disk.find(prefix + segmentName(this.#segment + 1)) === undefined) return;
+      this.#segment++;
+      this.#offset = 0;
+    }
+  }
+
+  /** Tries every offset, in order to skip damaged bytes. The first batch only repeats the hard state. */
+  #readSegment(bytes: Uint8Array, committedIndex: number): void {
+    for (let offset = this.#offset; offset < bytes.length; offset = Math.max(offset + 1, this.#offset)) {
+      const batch = readBatch(bytes, this.#segment, offset);
+      if (batch === null) continue;
+      this.#offset = batch.endOffset;
+      if (offset > SEGMENT_HEADER_BYTES) this.#readRecords(new ByteReader(batch.payload, 'shared'), committedIndex);
+    }
+  }
+
+  #readRecords(reader: ByteReader, committedIndex: number): void {
+    const add = (index: number, term: number): void => {
+      if (index > committedIndex) this.termsByIndex.set(index, Math.max(term, this.termsByIndex.get(index) ?? 0));
+    };
+    while (reader.remaining > 0) {
+      const record = readRecord(reader);
+      if (record.type === 'vote') this.term = Math.max(this.term, record.term);
+      if (record.type === 'entry') add(record.entry.index, record.entry.term);
+      if (record.type === 'accepted') add(record.accepted.entry.index, record.accepted.ballot);
+    }
+  }
+
+  serializeFields(field: FieldSerializer): void {
+    this.term = field(varint, this.term);
+    this.termsByIndex = field(sortedMap(varint), this.termsByIndex);
+    this.#segment = field(varint, this.#segment);
+    this.#offset = field(varint, this.#offset);
+  }
+}
