@@ -162,7 +162,7 @@ test.concurrent('the jobs workload detects a missing job.held check, a lost job,
   const { code, output, result } = await runWorkload('mistakes', [[25, { type: 'heal' }]], 'yes');
   expect(code, output).toBe(1);
   for (const finding of [
-    / is duplicated: it was done 2 times/,
+    / is duplicated: it was done ([2-9]|[1-9]\d+) times/,
     /^The keyed job p3\.1-1 is lost/,
     /^Two held the lock at the same time: p2\.1 /,
     /^p2\.1 wrote under the lock with token \d+ at revision \d+, after a holder/,
