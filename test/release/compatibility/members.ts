@@ -7,13 +7,13 @@ export const PATIENT = { timeoutMs: 60_000 };
 export type Members<Member> = readonly [Member, ...Member[]] & AsyncDisposable;
 
 /** Starts a member for each name. Disposing of the result closes them, and so does a failure to start one. */
-export async function startAll<Member extends { close(options: { handOver: boolean }): Promise<void> }>(
+export async function startAll<Member extends { close(options: { graceful: boolean }): Promise<void> }>(
   names: readonly string[],
   start: (name: string) => Promise<Member>,
 ): Promise<Members<Member>> {
   const results = await Promise.allSettled(names.map(start));
   const members: Member[] = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
-  const close = async () => void (await Promise.all(members.map((member) => member.close({ handOver: false }))));
+  const close = async () => void (await Promise.all(members.map((member) => member.close({ graceful: false }))));
   const failure = results.find((result) => result.status === 'rejected');
   if (failure === undefined) return Object.assign(members as [Member, ...Member[]], { [Symbol.asyncDispose]: close });
   await close();
