@@ -1,8 +1,8 @@
 /** Exports the job counts of queues in Prometheus's text format. */
 
 import { PrometheusWriter } from '@polder/resilience/prometheus';
-import { unlessAborted } from '../recipes/shared/context.ts';
 import type { BasicStore } from '../store/types.ts';
+import { unlessAborted } from '../support/deadline.ts';
 import { checkOptions } from '../support/options.ts';
 import { Catalogue, type CountedQueue } from './catalogue.ts';
 

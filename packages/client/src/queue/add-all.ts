@@ -1,5 +1,5 @@
 /** Feeds the jobs of `addAll` to the queue, with backpressure. */
-import { abortError, unlessAborted } from '../recipes/shared/context.ts';
+import { abortError, unlessAborted } from '../support/deadline.ts';
 import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 

@@ -2,14 +2,9 @@
  * The line in which all adds of one store wait. Concurrent adds share a transaction. No add is sent before the earlier
  * ones of its group or id have ended (Q5 in SPEC.md).
  */
-import {
-  abortError,
-  getRoundTrips,
-  type RecipeContext,
-  unlessAborted,
-  withDeadline,
-} from '../recipes/shared/context.ts';
+import { getRoundTrips, type RecipeContext } from '../recipes/shared/context.ts';
 import type { Transaction } from '../store/types.ts';
+import { abortError, unlessAborted, withDeadline } from '../support/deadline.ts';
 import { ClientError, type ErrorCode } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { OUTCOME_UNKNOWN_ADVICE } from './entries.ts';

@@ -1,8 +1,9 @@
 /** The dead-letter list of a queue. A dead letter is the stored record of a failed job. */
 
-import { abortError, type RecipeContext } from '../recipes/shared/context.ts';
+import { type RecipeContext } from '../recipes/shared/context.ts';
 import { del, get, type Operation } from '../store/operations.ts';
 import type { BulkOptions, Entry } from '../store/types.ts';
+import { abortError } from '../support/deadline.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
 import { parseObject, type StoredJobOptions } from './entries.ts';

@@ -1,5 +1,5 @@
 import { checkName } from '../recipes/shared/arguments.ts';
-import { abortError, asLongRunning, type RecipeContext } from '../recipes/shared/context.ts';
+import { asLongRunning, type RecipeContext } from '../recipes/shared/context.ts';
 import { findObserver } from '../recipes/shared/simulator.ts';
 import type {
   AddOptions,
@@ -10,6 +10,7 @@ import type {
   WithDate,
   WorkOptions,
 } from '../store/types.ts';
+import { abortError } from '../support/deadline.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { argumentTypeError, misuseError } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';

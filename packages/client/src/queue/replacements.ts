@@ -1,5 +1,6 @@
 /** Implements the `replace` option of a queue's `add`. Each such call needs several requests. */
-import { type RecipeContext, retryUntilAnswered, unlessAborted } from '../recipes/shared/context.ts';
+import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
+import { unlessAborted } from '../support/deadline.ts';
 import { QueueControl } from './control.ts';
 import { MAX_REMOVALS_PER_TXN, mergeRemovals } from './lookup.ts';
 import type { AddRequest, Producer } from './producer.ts';

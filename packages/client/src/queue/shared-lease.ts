@@ -1,7 +1,8 @@
-import { type RecipeContext, unlessAborted } from '../recipes/shared/context.ts';
+import { type RecipeContext } from '../recipes/shared/context.ts';
 import { grantLease } from '../recipes/shared/leases.ts';
 import type { Lease } from '../store/types.ts';
 import { Moment } from '../support/clock.ts';
+import { unlessAborted } from '../support/deadline.ts';
 
 /**
  * The maximum number of uses of one lease. When a lease expires, the store deletes all its keys in one step, so the

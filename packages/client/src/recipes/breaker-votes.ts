@@ -1,9 +1,10 @@
 import { put } from '../store/operations.ts';
 import type { BreakerVote, BreakerVotes } from '../store/types.ts';
 import { Moment } from '../support/clock.ts';
+import { withDeadline } from '../support/deadline.ts';
 import { argumentTypeError, ClientError } from '../support/error.ts';
 import { checkFunction } from '../support/options.ts';
-import { type RecipeContext, retryUntilAnswered, withDeadline } from './shared/context.ts';
+import { type RecipeContext, retryUntilAnswered } from './shared/context.ts';
 import { grantLease } from './shared/leases.ts';
 import { listAndWatch, type RangeState } from './shared/list-and-watch.ts';
 import { findObserver } from './shared/simulator.ts';

@@ -1,8 +1,9 @@
 import type { LockHandle, Store } from '../store/types.ts';
+import { withDeadline } from '../support/deadline.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
 import { checkName } from './shared/arguments.ts';
-import { type RecipeContext, withDeadline } from './shared/context.ts';
+import { type RecipeContext } from './shared/context.ts';
 import { DEFAULT_TTL_MS } from './shared/leases.ts';
 import { acquire, acquireTimeoutError } from './shared/waiter.ts';
 

@@ -1,11 +1,12 @@
 import type { RateLimit, RequestOptions, Store } from '../store/types.ts';
+import { unlessAborted, withDeadline } from '../support/deadline.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { ClientError, misuseError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions } from '../support/options.ts';
 import type { PermitReserver, Reservation } from './permit-reserver.ts';
 import { checkName } from './shared/arguments.ts';
-import { type RecipeContext, unlessAborted, withDeadline } from './shared/context.ts';
+import { type RecipeContext } from './shared/context.ts';
 import { revokeInBackground } from './shared/leases.ts';
 import { findObserver } from './shared/simulator.ts';
 

@@ -1,19 +1,12 @@
 import { key, put } from '../store/operations.ts';
 import type { Entry, GetResult, Lease, Registration, Store } from '../store/types.ts';
+import { abortError, unlessAborted, withDeadline } from '../support/deadline.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { ClientError, misuseError } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
 import { SERVICES_PREFIX } from './follow.ts';
 import { checkName, toJson } from './shared/arguments.ts';
-import {
-  abortError,
-  asLongRunning,
-  type RecipeContext,
-  retryUntilAnswered,
-  trackPendingWork,
-  unlessAborted,
-  withDeadline,
-} from './shared/context.ts';
+import { asLongRunning, type RecipeContext, retryUntilAnswered, trackPendingWork } from './shared/context.ts';
 import { closeLease, DEFAULT_TTL_MS, grantLease } from './shared/leases.ts';
 import { listAndWatch, type RangeState, singleKeySpan, waitForDeletion } from './shared/list-and-watch.ts';
 import { findObserver } from './shared/simulator.ts';

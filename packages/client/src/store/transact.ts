@@ -3,9 +3,10 @@
  * changed. Conflicts are retried with backoff. This needs only the primitives of a `BasicStore`.
  */
 
-import { abortError, type RecipeContext } from '../recipes/shared/context.ts';
+import { type RecipeContext } from '../recipes/shared/context.ts';
 import { Backoff, type BackoffPolicy } from '../support/backoff.ts';
 import { Moment } from '../support/clock.ts';
+import { abortError } from '../support/deadline.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { argumentTypeError, ClientError, misuseError } from '../support/error.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';

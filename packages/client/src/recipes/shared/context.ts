@@ -1,8 +1,8 @@
 import type { BasicStore } from '../../store/types.ts';
 import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
+import { abortError } from '../../support/deadline.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
-import { LinkedController } from '../../support/linked-controller.ts';
 import { RoundTripEstimator } from '../../support/round-trip-estimator.ts';
 
 /**
@@ -105,56 +105,4 @@ export async function retryUntilAnswered<T>(
       await backoff.wait(signal);
     }
   }
-}
-
-export interface Deadline {
-  /** The caller's signal. */
-  readonly signal?: AbortSignal | undefined;
-  /** Null means no timeout. */
-  readonly timeoutMs: number | null;
-  readonly createTimeoutError: () => ClientError;
-}
-
-/** Calls `work` with a signal that aborts when the caller's signal aborts, the timeout expires, or the store closes. */
-export async function withDeadline<T>(
-  { clock, closeSignal }: RecipeContext,
-  { signal, timeoutMs, createTimeoutError }: Deadline,
-  work: (signal: AbortSignal) => Promise<T>,
-): Promise<T> {
-  const controller = new LinkedController(closeSignal, signal);
-  if (timeoutMs !== null) {
-    void clock.sleep(timeoutMs, controller.signal).then(() => {
-      if (!controller.signal.aborted) controller.abort(createTimeoutError());
-    });
-  }
-  try {
-    return await work(controller.signal);
-  } finally {
-    controller.release();
-    // Cancels the timer. Without an explicit reason, `abort` would create an error object, which is expensive.
-    controller.abort(null);
-  }
-}
-
-/** Settles like `promise`, but rejects as soon as `signal` is aborted. */
-export async function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  if (signal.aborted) {
-    // Nothing else awaits the promise, and an unhandled rejection would crash the process.
-    promise.catch(() => undefined);
-    throw abortError(signal);
-  }
-  const { promise: aborted, reject } = Promise.withResolvers<never>();
-  const onAbort = (): void => reject(abortError(signal));
-  signal.addEventListener('abort', onAbort, { once: true });
-  try {
-    return await Promise.race([promise, aborted]);
-  } finally {
-    signal.removeEventListener('abort', onAbort);
-  }
-}
-
-/** Converts an abort reason, which can be any value, to a `ClientError`. */
-export function abortError({ reason }: AbortSignal): ClientError {
-  if (reason instanceof ClientError) return reason;
-  return new ClientError('Aborted', 'notApplied', 'The wait was aborted by its signal.', { cause: reason });
 }

@@ -1,6 +1,7 @@
 /** Grants and revokes the leases that recipes (locks, elections and so on) use, with retries. */
 import type { Lease } from '../../store/types.ts';
-import { isRetryable, type RecipeContext, retryUntilAnswered, trackPendingWork, unlessAborted } from './context.ts';
+import { unlessAborted } from '../../support/deadline.ts';
+import { isRetryable, type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
 
 export const DEFAULT_TTL_MS = 10_000;
 

@@ -6,9 +6,10 @@
 
 import { get, key, put } from '../../store/operations.ts';
 import type { Change, Entry, Lease, LockHandle, RangeResult } from '../../store/types.ts';
+import { abortError } from '../../support/deadline.ts';
 import { ClientError, misuseError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
-import { abortError, type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
+import { type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
 import { HeldKey } from './held-key.ts';
 import { closeLease, grantLease, revokeInBackground } from './leases.ts';
 import { listAndWatch, type RangeState, singleKeySpan, waitForChange, waitForDeletion } from './list-and-watch.ts';

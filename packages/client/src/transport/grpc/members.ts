@@ -1,6 +1,5 @@
 /** Lists the members of a cluster, and queries their status. */
 
-import { once } from 'node:events';
 import {
   MemberListRequest,
   MemberListResponse,
@@ -8,9 +7,10 @@ import {
   StatusResponse,
 } from '../../generated/etcdserverpb/rpc.ts';
 import type { ClusterMember, MemberStatus, RequestOptions } from '../../store/types.ts';
-import { toTimeoutMs } from '../../support/duration.ts';
+import { systemClock } from '../../support/clock.ts';
+import { unlessAborted, withDeadline } from '../../support/deadline.ts';
+import { MAX_TIMER_MS, toTimeoutMs } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
-import { LinkedController } from '../../support/linked-controller.ts';
 import { checkOptions } from '../../support/options.ts';
 import { abortError, type RequestSender } from '../remote/calls.ts';
 import type { Failover } from './failover.ts';
@@ -36,28 +36,26 @@ export async function fetchMemberStatuses(
 ): Promise<readonly MemberStatus[]> {
   checkOptions('status', options, ['signal', 'timeout']);
   const { timeout, signal } = options;
-  const timeoutMs = timeout === undefined ? undefined : toTimeoutMs(timeout, 'The option timeout');
-  const deadline = new LinkedController(signal);
-  const timer = timeoutMs === undefined ? undefined : setTimeout(() => deadline.abort(), timeoutMs);
-  try {
+  const timeoutMs = timeout === undefined ? null : toTimeoutMs(timeout, 'The option timeout');
+  const statuses = await withDeadline({ clock: systemClock }, { signal, timeoutMs }, (deadline) => {
     const request = StatusRequest.encode({}).finish();
-    const limits = { timeoutMs: timeoutMs ?? STATUS_TIMEOUT_MS, signal: deadline.signal };
+    // A request needs its own time limit only if there is no deadline to end it.
+    const limits = { timeoutMs: timeoutMs === null ? STATUS_TIMEOUT_MS : MAX_TIMER_MS, signal: deadline };
     const query = async (connection: MemberConnection) =>
       StatusResponse.decode(await connection.call('/etcdserverpb.Maintenance/Status', request, limits, true));
-    // A connection attempt cannot be aborted, but it has a time limit of its own.
-    const ended = once(deadline.signal, 'abort').then(
-      () => new ClientError('Timeout', 'notApplied', `it did not answer within ${timeoutMs} ms`),
+    const outcomes = deadline.aborted ? [] : failover.queryEachMember(query);
+    return Promise.all(
+      outcomes.map(([endpoint, outcome]) =>
+        // A connection attempt cannot be aborted, but it has a time limit of its own.
+        unlessAborted(outcome, deadline).then(
+          (response) => toStatus(endpoint, response),
+          () => ({ endpoint, problem: `it did not answer within ${timeoutMs} ms` }),
+        ),
+      ),
     );
-    const outcomes = deadline.signal.aborted ? [] : failover.queryEachMember(query);
-    const statuses = await Promise.all(
-      outcomes.map(async ([endpoint, outcome]) => toStatus(endpoint, await Promise.race([ended, outcome]))),
-    );
-    if (signal?.aborted === true) throw abortError(signal, 'notApplied');
-    return statuses;
-  } finally {
-    clearTimeout(timer);
-    deadline.release();
-  }
+  });
+  if (signal?.aborted === true) throw abortError(signal, 'notApplied');
+  return statuses;
 }
 
 function toStatus(endpoint: string, response: StatusResponse | ClientError): MemberStatus {

@@ -1,9 +1,9 @@
 /** Finds the JSON gateway of a member that is reachable, has a leader and accepts the user's credentials. */
 
 import { GrpcError } from '../../grpc/status.ts';
-import { unlessAborted } from '../../recipes/shared/context.ts';
 import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
+import { unlessAborted } from '../../support/deadline.ts';
 import { ClientError, misuseError, redactAddress } from '../../support/error.ts';
 import type { User } from '../remote/connect-options.ts';
 import type { Connections } from '../remote/connections.ts';

@@ -5,10 +5,10 @@
 
 import type { RequestOptions } from '../../store/types.ts';
 import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
-import type { Clock } from '../../support/clock.ts';
+import { type Clock, systemClock } from '../../support/clock.ts';
+import { unlessAborted, withDeadline } from '../../support/deadline.ts';
 import { toTimeoutMs } from '../../support/duration.ts';
 import { ClientError, type Outcome } from '../../support/error.ts';
-import { LinkedController } from '../../support/linked-controller.ts';
 import { type CallTrace, withSpan } from '../../telemetry/spans.ts';
 import type { Connection, Connections } from './connections.ts';
 import { classifyOrRethrow, type Failure } from './failure.ts';
@@ -156,21 +156,14 @@ class Call {
   }
 
   /** Waits for `task` until the call times out or is aborted. No request is in flight meanwhile. */
-  async withDeadline<T>(task: (deadlineSignal: AbortSignal) => Promise<T>): Promise<T> {
-    const deadline = new LinkedController(this.#signal, this.#closeSignal);
-    const aborted = new Promise<never>((_, reject) => {
-      deadline.signal.addEventListener('abort', () => reject(deadline.signal.reason), { once: true });
-    });
-    const timer = setTimeout(() => deadline.abort(), Math.max(0, this.#remainingMs()));
-    try {
-      return await Promise.race([task(deadline.signal), aborted]);
-    } catch (error) {
-      this.#throwIfAbortedOrTimedOut('notApplied');
-      throw deadline.signal.aborted ? this.#timeoutError('notApplied') : error;
-    } finally {
-      clearTimeout(timer);
-      deadline.release();
-    }
+  withDeadline<T>(task: (deadlineSignal: AbortSignal) => Promise<T>): Promise<T> {
+    const limits = { signal: this.#signal, timeoutMs: this.#remainingMs() };
+    return withDeadline({ clock: systemClock, closeSignal: this.#closeSignal }, limits, (deadline) =>
+      unlessAborted(task(deadline), deadline).catch((error: unknown) => {
+        this.#throwIfAbortedOrTimedOut('notApplied');
+        throw deadline.aborted ? this.#timeoutError('notApplied') : error;
+      }),
+    );
   }
 
   /** Throws if the store is closed, the caller has aborted, or the timeout has expired. */

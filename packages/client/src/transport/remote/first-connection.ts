@@ -1,7 +1,8 @@
 import type { RequestOptions } from '../../store/types.ts';
+import { systemClock } from '../../support/clock.ts';
+import { withDeadline } from '../../support/deadline.ts';
 import { toTimeoutMs } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
-import { LinkedController } from '../../support/linked-controller.ts';
 import type { Connections } from './connections.ts';
 
 const TIMEOUT_MS = 5_000;
@@ -17,10 +18,10 @@ export async function waitForFirstConnection(
   { timeout = TIMEOUT_MS, signal }: RequestOptions,
 ): Promise<void> {
   const timeoutMs = toTimeoutMs(timeout, 'The option timeout of connect');
-  const deadline = new LinkedController(signal);
-  const timer = setTimeout(() => deadline.abort(), timeoutMs);
   try {
-    await connections.getConnection(deadline.signal);
+    await withDeadline({ clock: systemClock }, { signal, timeoutMs }, (deadline) =>
+      connections.getConnection(deadline),
+    );
   } catch (cause) {
     if (signal?.aborted === true) {
       throw new ClientError('Aborted', 'notApplied', 'The attempt to connect was aborted.', { cause: signal.reason });
@@ -29,8 +30,5 @@ export async function waitForFirstConnection(
     const errorLines = [...endpoints].map(([address, reason]) => `\n${address}: ${reason}`).join('');
     const message = `Could not connect to any member of the cluster within ${timeoutMs} ms.${errorLines}`;
     throw new ClientError(connectFailure?.code ?? 'NoAnswer', 'notApplied', message, { cause, endpoints });
-  } finally {
-    clearTimeout(timer);
-    deadline.release();
   }
 }
