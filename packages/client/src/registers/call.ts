@@ -8,7 +8,7 @@ import { ClientError, type ErrorCode, type Outcome } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { withSpan } from '../telemetry/spans.ts';
 import { abortError, describeOutcome } from '../transport/remote/calls.ts';
-import { classifyOrRethrow } from '../transport/remote/failure.ts';
+import { classifyOrRethrow, unknownAsNoAnswer } from '../transport/remote/failure.ts';
 import { type CallEnvironment, type MemberSource, type RegisterConnection, SERVICE } from './member-source.ts';
 
 const DEFAULT_TIMEOUT_MS = 5_000;
@@ -254,7 +254,7 @@ function readFailure(cause: unknown): { readonly error: ClientError; readonly ta
   const reason = code === 'Unauthenticated' ? 'the user or password is missing or wrong' : text;
   const outcome = isRejected ? 'notApplied' : 'unknown';
   return {
-    error: new ClientError(code === 'Unknown' ? 'NoAnswer' : code, outcome, `The request failed: ${reason}.`, {
+    error: new ClientError(unknownAsNoAnswer(code), outcome, `The request failed: ${reason}.`, {
       cause,
     }),
   };

@@ -11,7 +11,7 @@ import { toTimeoutMs } from '../../support/duration.ts';
 import { ClientError, type Outcome } from '../../support/error.ts';
 import { type CallTrace, withSpan } from '../../telemetry/spans.ts';
 import type { Connection, Connections } from './connections.ts';
-import { classifyOrRethrow, type Failure } from './failure.ts';
+import { classifyOrRethrow, type Failure, unknownAsNoAnswer } from './failure.ts';
 
 export const TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 500 };
@@ -204,8 +204,7 @@ function createTimeoutError(
   }
   const reason = 'text' in lastError ? lastError.text : lastError.message;
   const text = `No member could serve the request within ${Math.round(timeoutMs)} ms. Last error: ${reason}.`;
-  // `Unknown` would claim that a write may have been applied, but the lost response was that of a read.
-  return new ClientError(lastError.code === 'Unknown' ? 'NoAnswer' : lastError.code, outcome, text);
+  return new ClientError(unknownAsNoAnswer(lastError.code), outcome, text);
 }
 
 export function abortError(signal: AbortSignal | undefined, outcome: Outcome): ClientError {

@@ -64,6 +64,11 @@ export function classifyFailure(error: GrpcError): Failure {
   return { code: isTimeout ? 'Timeout' : 'Unknown', isRejected: false, remedy: remedyForReads, text };
 }
 
+/** Reports a lost response as `NoAnswer`, where `Unknown` would claim that a write to the store may have been applied. */
+export function unknownAsNoAnswer(code: ErrorCode): ErrorCode {
+  return code === 'Unknown' ? 'NoAnswer' : code;
+}
+
 /** Whether a login failed only because the cluster has authentication disabled. */
 export function isAuthDisabled({ message }: GrpcError): boolean {
   return message.includes('authentication is not enabled');
