@@ -44,7 +44,8 @@ export async function connectBasicStore(
     ...failoverOptions,
     onConnection: (event) => queueMicrotask(() => onConnection?.(event)),
   });
-  const streamConnections = new Failover(failoverOptions);
+  // The connection for requests discovers the members for both.
+  const streamConnections = new Failover({ ...failoverOptions, isStatic: true });
   const transport = new GrpcTransport({ clock, requestConnections, streamConnections, batcherClass });
   const environment = { ...failoverOptions, closeSignal: transport.closeSignal };
   const { registers, load: loadRegisters } = createRegisters(async () => {

@@ -29,7 +29,7 @@ export interface FailoverOptions {
   readonly tls: ConnectOptions['tls'];
   readonly user: User | undefined;
   readonly onConnection?: (event: ConnectionEvent) => void;
-  /** Whether to use only the given addresses. By default, the addresses in the member list are used too. */
+  /** Whether to leave `endpoints` as they are. By default, the addresses in the member list are added. */
   readonly isStatic?: boolean | undefined;
   /** If false, `getConnection` rejects as soon as no member is reachable. Default: true. */
   readonly waitForReady?: boolean | undefined;
@@ -282,9 +282,10 @@ export class Failover {
     const { endpoints, clock, isStatic } = this.#options;
     while (this.#current === connection) {
       if (isStatic !== true) endpoints.setDiscovered(connection.addresses, connection.clusterId);
-      const isSmall = [1, 2].includes(connection.addresses.length);
+      const isSmall = isStatic !== true && [1, 2].includes(connection.addresses.length);
       const intervalMs = isSmall ? SMALL_CLUSTER_DISCOVERY_INTERVAL_MS : DISCOVERY_INTERVAL_MS;
       await clock.sleep(intervalMs, this.#closeController.signal, true);
+      if (this.#current !== connection) return;
       await connection.probe(DISCOVERY_TIMEOUT_MS).catch((error: Error) => this.failOver(connection, error.message));
     }
   }

@@ -8,10 +8,11 @@ import { Event_EventType as EventType } from '../../generated/mvccpb/kv.ts';
 import { GrpcClient } from '../../grpc/client.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import type { BasicStore, Change } from '../../store/types.ts';
-import { type Clock, systemClock } from '../../support/clock.ts';
+import { type Clock, systemClock, yieldToEventLoop } from '../../support/clock.ts';
 import { type OpenWatch, ScriptedServer } from '../../testing/scripted-server.ts';
 import type { ConnectionEvent } from '../remote/connect-options.ts';
 import { connectBasicStore } from './connect.ts';
+import { MemberConnection } from './member-connection.ts';
 
 const LONG_TIMEOUT = { timeout: '60s' };
 
@@ -123,13 +124,34 @@ it('discovers the addresses of new members while connected', async () => {
   await successor.close();
 });
 
-it('a client of one member learns of a second within a second, and of later members within ten', async () => {
+/** Creates a clock whose sleeps of a second or more end only when the test wakes them. */
+function createManualClock() {
   const sleeps: { ms: number; wake: () => void }[] = [];
   const clock: Clock = {
     ...systemClock,
     sleep: (ms, ...more) =>
       ms < 1_000 ? systemClock.sleep(ms, ...more) : new Promise((wake) => void sleeps.push({ ms, wake })),
   };
+  return { clock, sleeps };
+}
+
+it('only the connection for requests polls a small cluster, and no connection is probed after its end', async () => {
+  const { clock, sleeps } = createManualClock();
+  server.addresses = [`http://${server.address}`];
+  const client = await connectBasicStore([server.address], LONG_TIMEOUT, clock);
+  void nextRevision(client.watch('a')[Symbol.asyncIterator]()).catch(() => undefined);
+  await waitForWatch(1);
+  await client.close();
+  expect(sleeps.map(({ ms }) => ms)).toEqual([1_000, 10_000]);
+  const probeSpy = vi.spyOn(MemberConnection.prototype, 'probe');
+  onTestFinished(() => probeSpy.mockRestore());
+  for (const { wake } of sleeps) wake();
+  await yieldToEventLoop();
+  expect(probeSpy).not.toHaveBeenCalled();
+});
+
+it('a client of one member learns of a second within a second, and of later members within ten', async () => {
+  const { clock, sleeps } = createManualClock();
   const [first, second] = [await ScriptedServer.start(), server];
   first.addresses = [`http://${first.address}`];
   const client = await connectBasicStore([first.address], LONG_TIMEOUT, clock);
