@@ -95,17 +95,19 @@ export class GrpcClient {
       const restartTimer = (): void => {
         stopTimer();
         const onTimeout = (): void => {
-          if (timer === ownTimer) fail(new Error(`no response within ${timeoutMs} ms`));
+          // A server whose port has accepted the connection is running, and may only be busy.
+          const code = socket.connecting ? GrpcCode.unavailable : GrpcCode.deadlineExceeded;
+          if (timer === ownTimer) fail(new Error(`no response within ${timeoutMs} ms`), code);
         };
         const ownTimer = setTimeout(() => runAfterPendingIo(onTimeout), timeoutMs);
         timer = ownTimer;
       };
-      const fail = (cause: Error): void => {
+      const fail = (cause: Error, code: GrpcError['code'] = GrpcCode.unavailable): void => {
         stopTimer();
         session.destroy();
         const text = `cannot connect to ${host}:${port}: ${describeConnectFailure(cause, tls)}`;
         const mayBeUntrusted = cause instanceof ClosedByServerError && tls?.cert !== undefined;
-        reject(new GrpcError(GrpcCode.unavailable, text, { neverSent: true, mayBeUntrusted, cause }));
+        reject(new GrpcError(code, text, { neverSent: true, mayBeUntrusted, cause }));
       };
       restartTimer();
       socket.once('connect', restartTimer).once('secureConnect', restartTimer);

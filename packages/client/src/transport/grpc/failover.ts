@@ -1,7 +1,7 @@
 /** Maintains a connection to one member that has a leader, and fails over when that member fails. */
 
 import { explainTlsFailure } from '../../grpc/reasons.ts';
-import { GrpcError } from '../../grpc/status.ts';
+import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
@@ -295,8 +295,11 @@ export class Failover {
     const failures = [...this.#failures.values()];
     const authFailure = failures.find(({ code }) => code === 'Unauthenticated');
     if (authFailure !== undefined) return authFailure;
-    // A member that reports `NoLeader` is reachable, and an election may soon succeed.
-    const isAnyMemberReachable = failures.some(({ code }) => code === 'NoLeader');
+    // A member that reports `NoLeader` is reachable, and an election may soon succeed. So is one that is slow to respond.
+    const isAnyMemberReachable = failures.some(
+      ({ code, cause }) =>
+        code === 'NoLeader' || (cause instanceof GrpcError && cause.code === GrpcCode.deadlineExceeded),
+    );
     if (this.#options.waitForReady === false && !isAnyMemberReachable) return this.connectFailure;
     const isDefiniteTlsFailure = ({ code, cause }: ClientError): boolean =>
       code === 'NotTrusted' && !(cause instanceof GrpcError && cause.mayBeCertificateRejection);
