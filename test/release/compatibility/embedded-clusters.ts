@@ -13,6 +13,7 @@ import {
   startReplicatedOnDisk,
 } from '@polder/server';
 import { type ReplicatedSqlite, replicatedSqlite } from '@polder/server/sqlite';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { abbreviate } from './expected.ts';
 import { type Members, PATIENT, startAll, TIMING } from './members.ts';
 
@@ -117,4 +118,11 @@ export function startSqlite(directory: string): Promise<Members<ReplicatedSqlite
 
 export async function readRows(db: ReplicatedSqlite, query: string): Promise<string[]> {
   return (await db.query(query, [], PATIENT)).map((row) => abbreviate(JSON.stringify(Object.values(row))));
+}
+
+/** Migrates from a new folder with these files. */
+export function migrateFiles(db: ReplicatedSqlite, files: Readonly<Record<string, string>>): Promise<void> {
+  const folder = temporaryDirectory();
+  for (const [name, contents] of Object.entries(files)) writeFileSync(join(folder, name), contents);
+  return db.migrateFolder(folder, PATIENT);
 }

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { deserialize, serialize } from 'node:v8';
 import type { MemberOptions } from '@polder/server';
+import type { SessionData } from 'express-session';
 
 const MAX_RECORDED_CHARS = 4_000;
 
@@ -46,6 +47,13 @@ export interface ExpectedRegisters extends StoreSetup {
   readonly token: string;
 }
 
+export interface ExpectedSessions extends StoreSetup {
+  /** The data of each live session, by its id. */
+  readonly live: Readonly<Record<string, SessionData>>;
+  /** The data that each session had before its logout. */
+  readonly loggedOut: Readonly<Record<string, SessionData>>;
+}
+
 export interface ExpectedJob {
   readonly id: string;
   /** JSON. */
@@ -86,4 +94,11 @@ export interface ExpectedSqlite {
   /** A statement that has not run. It inserts into the table `orders`, and must be assigned `nextId`. */
   readonly insert: string;
   readonly nextId: number;
+}
+
+export interface ExpectedMigrationFolder {
+  /** The contents of the applied files, by file name. Their numbers are multiples of ten. */
+  readonly files: Readonly<Record<string, string>>;
+  /** The rows of the table `steps`, to which each migration adds its number. */
+  readonly steps: readonly string[];
 }

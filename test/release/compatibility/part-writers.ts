@@ -5,13 +5,23 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type AddOptions, connect } from '@polder/client';
+import { RegisterStore } from '@polder/client/express-session';
 import type { Member } from '@polder/server';
 import { waitFor } from '@polder/test-support/waiting';
-import { createCommand, type MachineName, readRows, startMachine, startSqlite } from './embedded-clusters.ts';
+import {
+  createCommand,
+  type MachineName,
+  migrateFiles,
+  readRows,
+  startMachine,
+  startSqlite,
+} from './embedded-clusters.ts';
 import {
   type ExpectedMachine,
+  type ExpectedMigrationFolder,
   type ExpectedQueues,
   type ExpectedRegisters,
+  type ExpectedSessions,
   type ExpectedSqlite,
   type ExpectedStore,
   encodeState,
@@ -60,6 +70,12 @@ async function writeStore(directory: string, setup: StoreSetup, valueBytes = 10)
   return { ...setup, store, alarms: [] };
 }
 
+/** A member rejects `ttl` until it has learned that all others support it. */
+async function waitForTtlSupport(members: readonly Member[]): Promise<void> {
+  for (const member of members)
+    await waitFor('support for ttl', () => member.registers.write('probe', '', { ttl: '1s' }).catch(() => null));
+}
+
 /** m3 stops early, so it still has the values that the others delete or let expire. */
 async function writeRegisters(
   directory: string,
@@ -68,9 +84,7 @@ async function writeRegisters(
 ): Promise<ExpectedRegisters> {
   await using members = await startStore(directory, setup);
   const [{ registers }] = members;
-  // A member rejects `ttl` until it has learned that all others support it.
-  for (const member of members)
-    await waitFor('support for ttl', () => member.registers.write('probe', '', { ttl: '1s' }).catch(() => null));
+  await waitForTtlSupport(members);
   const session = { ...PATIENT, level: 'causal' as const, token: new Uint8Array() as Uint8Array };
   const track = async (write: Promise<{ readonly token: Uint8Array | null }>) => {
     session.token = (await write).token ?? session.token;
@@ -91,6 +105,31 @@ async function writeRegisters(
   const values = { kept: btoa('old'), lasting: btoa('new'), deleted: null, expired: null };
   const token = Buffer.from(session.token).toString('base64');
   return { ...setup, values, siblings: { 'carts/ann': ['bread', 'milk'] }, token };
+}
+
+/** m3 stops early, so it misses the logout. */
+async function writeSessions(directory: string): Promise<ExpectedSessions> {
+  const setup = { options: { cluster: 'sessions' }, names: THREE };
+  await using members = await startStore(directory, setup);
+  await waitForTtlSupport(members);
+  await using store = await connect([`${members[0].clientUrl}`], { timeout: '60s' });
+  // A save is kept for twice its `ttl`.
+  const options = { ttl: DECADES_SECONDS / 2, maxLifetime: DECADES, timeout: '60s' } as const;
+  const sessions = new RegisterStore(store.registers, options);
+  const createSession = (user: string) => ({ cookie: { originalMaxAge: null }, user });
+  const live = { saved: createSession('ann'), 'escaped/ïd': createSession('bob') };
+  const loggedOut = { destroyed: createSession('cem') };
+  for (const [id, data] of Object.entries({ ...live, ...loggedOut })) await sessions.set(id, data);
+  // This save expires, so the session survives only through its touch and the copy that the touch writes.
+  const touched = createSession('dee');
+  await new RegisterStore(store.registers, { ...options, ttl: 5 }).set('touched', touched);
+  await sessions.touch('touched', touched);
+  const hasExpired = async () => (await members[0].registers.read('sess:touched/saved')).value === null;
+  await waitFor('the save to expire', hasExpired);
+  await members[2]?.close();
+  await sessions.destroy('destroyed');
+  await saveBackup(members[0], directory);
+  return { ...setup, live: { ...live, touched }, loggedOut };
 }
 
 async function writeRaft(directory: string): Promise<ExpectedStore & ExpectedRegisters> {
@@ -183,6 +222,17 @@ async function writeSqlite(directory: string, isKilled = false): Promise<Expecte
   return { migrations, rows, insert, nextId: 100 };
 }
 
+/** The folder has no journal, so each migration is also recorded as `checked:NAME`. */
+async function writeMigrationFolder(directory: string): Promise<ExpectedMigrationFolder> {
+  await using members = await startSqlite(directory);
+  const files = {
+    '10_create.sql': 'create table steps (number integer); insert into steps values (10);',
+    '20_insert.sql': 'insert into steps values (20);',
+  };
+  await migrateFiles(members[0], files);
+  return { files, steps: await readRows(members[0], 'select * from steps') };
+}
+
 export const PART_WRITERS: Readonly<Record<string, (directory: string) => Promise<object>>> = {
   raft: writeRaft,
   paxos: (directory) => writeStore(directory, { options: { cluster: 'paxos', consensus: 'paxos' }, names: THREE }),
@@ -191,6 +241,7 @@ export const PART_WRITERS: Readonly<Record<string, (directory: string) => Promis
   'suspect-log': writeSuspectLog,
   registers: (directory) =>
     writeRegisters(directory, { options: { cluster: 'registers', registers: REGISTERS }, names: THREE }, true),
+  sessions: writeSessions,
   queues: writeQueues,
   ledger: (directory) => writeMachine(directory, 'ledger'),
   journal: (directory) => writeMachine(directory, 'journal'),
@@ -198,4 +249,5 @@ export const PART_WRITERS: Readonly<Record<string, (directory: string) => Promis
   inventory: (directory) => writeMachine(directory, 'inventory'),
   sqlite: (directory) => writeSqlite(directory),
   'sqlite-killed': (directory) => writeSqlite(directory, true),
+  'sqlite-folder': writeMigrationFolder,
 };

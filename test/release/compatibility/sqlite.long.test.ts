@@ -3,8 +3,8 @@ import { restoreSqlite } from '@polder/server/sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { casesOf, readExpected, unpackPart } from '@polder/test-support/release-archives';
 import { expect, test } from 'vitest';
-import { NAMES, readRows, SQLITE_CLUSTER, startSqlite } from './embedded-clusters.ts';
-import type { ExpectedSqlite } from './expected.ts';
+import { migrateFiles, NAMES, readRows, SQLITE_CLUSTER, startSqlite } from './embedded-clusters.ts';
+import type { ExpectedMigrationFolder, ExpectedSqlite } from './expected.ts';
 import { PATIENT } from './members.ts';
 
 async function expectDatabase(directory: string, { migrations, rows, insert, nextId }: ExpectedSqlite): Promise<void> {
@@ -38,5 +38,19 @@ test.concurrent.each(casesOf('sqlite.backup'))(
     const options = { file: unpackPart(commit, part), cluster: SQLITE_CLUSTER };
     for (const name of NAMES) await restoreSqlite({ ...options, name, dataDirectory: join(directory, name) });
     await expectDatabase(directory, readExpected(commit, part));
+  },
+);
+
+test.concurrent.each(casesOf('sqlite-folder'))(
+  'the migrations that $commit applied from a folder stay applied and checked',
+  async ({ commit, part }) => {
+    const { files, steps } = readExpected<ExpectedMigrationFolder>(commit, part);
+    await using members = await startSqlite(unpackPart(commit, part));
+    // Without the `checked:` records, this file would count as one that an earlier release has passed over.
+    await expect(migrateFiles(members[0], { ...files, '15_unsupported.js': '' })).rejects.toMatchObject({
+      code: 'MigrationRefused',
+    });
+    await migrateFiles(members[0], { ...files, '99_new.sql': 'insert into steps values (99);' });
+    for (const db of members) expect(await readRows(db, 'select * from steps'), db.name).toEqual([...steps, '[99]']);
   },
 );

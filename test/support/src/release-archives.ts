@@ -25,6 +25,8 @@ const PARTS = {
   'suspect-log': { since: 'e7477640' },
   registers: { since: '339e4d83' },
   'registers.backup': { since: 'e7477640' },
+  sessions: { since: '636bc6af' },
+  'sessions.backup': { since: '636bc6af' },
   queues: { since: '5e5c253c' },
   ledger: { since: '8eb0bdf' },
   'ledger.backup': { since: 'ed9b8186' },
@@ -36,6 +38,7 @@ const PARTS = {
   sqlite: { since: 'ed9b8186' },
   'sqlite.backup': { since: 'ed9b8186' },
   'sqlite-killed': { since: 'ed9b8186' },
+  'sqlite-folder': { since: '636bc6af' },
   // Each of these serves the tests of one migration, which are next to that migration's code.
   'first-queue-layout': { only: '5e5c253c' },
   'second-queue-layout': { only: 'ed9b8186' },
