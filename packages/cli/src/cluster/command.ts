@@ -1,6 +1,16 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { CONNECTION_FLAGS_HEADING, withExitCodes } from '../command-help.ts';
+import { integerParser } from '../integer-flag.ts';
 import { isUserNameWithColon } from './clients.ts';
+import { DEFAULT_TIMEOUT_MS } from './locate.ts';
+
+const MAX_TIMEOUT_MS = 600_000;
+
+export function timeoutOption(description = 'time limit in milliseconds'): Option {
+  return new Option('--timeout-ms <n>', description)
+    .argParser(integerParser(1, MAX_TIMEOUT_MS))
+    .default(DEFAULT_TIMEOUT_MS);
+}
 
 /** Adds a command that talks to a running cluster, with the flags that `locateCluster` reads. */
 export function clusterCommand(parent: Command, nameAndArguments: string): Command {

@@ -5,12 +5,16 @@ import { type CredentialFiles, setCredentials } from './credentials.ts';
 import { isAlive, type LocalCluster, notRunningMessage } from './local-cluster.ts';
 import { setUser, type UserOptions } from './user.ts';
 
+/** Longer than a member's own time limit, so that the member can report the outcome. */
+export const DEFAULT_TIMEOUT_MS = 7_000;
+
 /** The flags of every command that talks to a cluster. */
 export interface ClusterFlags extends CredentialFiles, UserOptions {
   readonly endpoints?: string;
   /** Replaces `endpoints` in commands that address a single member. */
   readonly endpoint?: string;
   readonly data?: string;
+  readonly timeoutMs?: number;
 }
 
 /** A cluster's members, as far as the command knows them. */
@@ -18,6 +22,8 @@ export interface LocatedCluster {
   /** The cluster that `polder up` started, or null if only endpoints are known. */
   readonly local: LocalCluster | null;
   readonly members: readonly { readonly name: string; readonly url: string; readonly pid: number | null }[];
+  /** How long the command waits for a busy member. Default: `DEFAULT_TIMEOUT_MS`. */
+  readonly timeoutMs?: number | undefined;
 }
 
 /**
@@ -26,13 +32,14 @@ export interface LocatedCluster {
  */
 export function locateCluster(options: ClusterFlags, environment: NodeJS.ProcessEnv = process.env): LocatedCluster {
   setUser(options, environment);
+  const { timeoutMs } = options;
   const endpointFlag = options.endpoint ?? options.endpoints;
   const endpoints = endpointFlag ?? (options.data === undefined ? environment['POLDER_ENDPOINTS'] : undefined);
   const credentials = resolveCredentialFiles(options, environment);
   if (endpoints !== undefined && endpoints !== '') {
     setCredentials(credentials);
     // As in etcdctl, certificates imply TLS.
-    return clusterFromEndpoints(endpoints, Object.keys(credentials).length > 0 ? 'https' : 'http');
+    return { ...clusterFromEndpoints(endpoints, Object.keys(credentials).length > 0 ? 'https' : 'http'), timeoutMs };
   }
   const directory = options.data ?? environment['POLDER_DATA'] ?? readLastClusterDirectory();
   if (directory === null || directory === '') {
@@ -59,6 +66,7 @@ export function locateCluster(options: ClusterFlags, environment: NodeJS.Process
   return {
     local: { directory, file },
     members: file.members.map((member) => ({ name: member.name, url: clientUrl(file, member), pid: member.pid })),
+    timeoutMs,
   };
 }
 

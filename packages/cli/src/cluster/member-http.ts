@@ -3,7 +3,6 @@ import type { ByzantineFault } from '@polder/core';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { createMemberClient } from './clients.ts';
 import { faultInjectionOffMessage, type LocalCluster } from './local-cluster.ts';
-import type { LocatedCluster } from './locate.ts';
 
 export const STATUS_TIMEOUT_MS = 1_000;
 const HASH_TIMEOUT_MS = 30_000;
@@ -80,17 +79,14 @@ export interface LinkFault {
   readonly lie?: ByzantineFault;
 }
 
-/** Returns null if the member did not respond in time. */
+/** Returns null if the member did not respond in time. The default limit suits polling; to ask once, use `probeMembers`. */
 export async function fetchStatus(
   url: string,
-  timeoutMs = STATUS_TIMEOUT_MS,
+  signal = AbortSignal.timeout(STATUS_TIMEOUT_MS),
   asUser = false,
 ): Promise<MemberStatus | null> {
   try {
-    const response = await createMemberClient(url).fetch('/polder/status', {
-      signal: AbortSignal.timeout(timeoutMs),
-      asUser,
-    });
+    const response = await createMemberClient(url).fetch('/polder/status', { signal, asUser });
     if (!response.ok) return null;
     return parseStatus(await response.text());
   } catch {
@@ -106,18 +102,6 @@ export async function canReadAllData(url: string): Promise<boolean> {
   } catch {
     return false;
   }
-}
-
-/** Returns the members' URLs: the leader's first, then those of members that know a leader, then the others. */
-export async function rankMemberUrls({ members }: LocatedCluster): Promise<string[]> {
-  const ranked = await Promise.all(
-    members.map(async ({ url }) => {
-      const status = await fetchStatus(url);
-      const rank = status === null ? 3 : isLeader(status) ? 0 : knowsLeader(status) ? 1 : 2;
-      return { url, rank };
-    }),
-  );
-  return ranked.toSorted((a, b) => a.rank - b.rank).map(({ url }) => url);
 }
 
 /** Retries a failed status request, and returns the reason for the failure. */
@@ -164,12 +148,13 @@ export async function postLinkFaults(
   member: { readonly name: string; readonly url: string },
   faults: readonly LinkFault[],
   localCluster: LocalCluster | null,
+  timeoutMs = 3_000,
 ): Promise<void> {
   let response: Response;
   try {
     response = await createMemberClient(member.url).fetch('/polder/links', {
       json: JSON.stringify(faults),
-      signal: AbortSignal.timeout(3_000),
+      signal: AbortSignal.timeout(timeoutMs),
     });
   } catch (cause) {
     throw new CommandError(ExitCode.failure, `${member.name} does not answer (${messageOf(cause)}).`, { cause });

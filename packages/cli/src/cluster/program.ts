@@ -9,7 +9,7 @@ import { integerParser } from '../integer-flag.ts';
 import { polderCommand } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { readClusterFile } from './cluster-file.ts';
-import { clusterCommand } from './command.ts';
+import { clusterCommand, timeoutOption } from './command.ts';
 import { MEMBER_ACTIONS, sendControlRequest } from './control.ts';
 import { type ClusterFlags, type LocatedCluster, locateCluster } from './locate.ts';
 import { fetchStatus, type LinkFault } from './member-http.ts';
@@ -33,14 +33,15 @@ export function addStatus(program: Command, terminal: Terminal): void {
   clusterCommand(program, 'status')
     .description('show the state, role, term and log position of every member')
     .option('--json', 'print JSON')
+    .addOption(timeoutOption())
     .addHelpText('after', STATES_HELP)
     .action(async (options: ClusterFlags & { json?: boolean }) => {
       const cluster = locateCluster(options);
-      const rows = await collectStatus(cluster);
+      const { rows, timeoutReason } = await collectStatus(cluster);
       terminal.data(options.json ? formatStatusJson(rows) : formatStatusTable(rows));
       const explanation = explainMissingLeader(rows);
       if (explanation !== null) terminal.progress(explanation);
-      if (rows.every((row) => row.state === 'failed')) throw await unreachableError(cluster);
+      if (rows.every((row) => row.state === 'failed')) throw await unreachableError(cluster, timeoutReason);
     });
 }
 
@@ -103,10 +104,11 @@ async function waitUntilReachable({ name, url }: LocatedCluster['members'][numbe
 
 function addPartitions(program: Command, terminal: Terminal): void {
   clusterCommand(program, 'partition <group> <groups...>')
+    .addOption(timeoutOption())
     .description('block the network between groups of members, such as m1,m2 m3,m4,m5')
     .option('--one-way', 'block only messages from earlier groups to later ones')
     .action(async (firstGroup: string, otherGroups: string[], options: ClusterFlags & { oneWay?: boolean }) => {
-      const cluster = await withMemberNames(locateCluster(options));
+      const cluster = await withMemberNames(locateCluster(options), [firstGroup, ...otherGroups]);
       const names = cluster.members.map((member) => member.name);
       const groups = [firstGroup, ...otherGroups].map((group) => parseGroup(cluster.toNames(group), names));
       await applyPlan(cluster, planPartition(groups, options.oneWay ?? false));
@@ -115,9 +117,10 @@ function addPartitions(program: Command, terminal: Terminal): void {
       );
     });
   clusterCommand(program, 'break <member> <peer>')
+    .addOption(timeoutOption())
     .description('break the link between two members, so that others must relay their messages')
     .action(async (member: string, peer: string, options: ClusterFlags) => {
-      const cluster = await withMemberNames(locateCluster(options));
+      const cluster = await withMemberNames(locateCluster(options), [member, peer]);
       const names = cluster.members.map(({ name }) => name);
       const [first = '', second = '', ...others] = parseGroup(cluster.toNames(`${member},${peer}`), names);
       if (others.length > 0) throw usageError('A link has two ends. Name two members, such as: polder break m1 m2');
@@ -125,16 +128,23 @@ function addPartitions(program: Command, terminal: Terminal): void {
       terminal.progress(`Broke the link between ${first} and ${second}. To undo: ${polderCommand()} heal`);
     });
   clusterCommand(program, 'heal')
+    .addOption(timeoutOption())
     .description('end all network faults: partition, break, slow and lossy')
     .action(async (options: ClusterFlags) => {
-      terminal.progress(`Healed the links of ${(await heal(locateCluster(options))).join(', ')}.`);
+      const { healedMembers, silentMembers } = await heal(locateCluster(options));
+      terminal.progress(`Healed the links of ${healedMembers.join(', ')}.`);
+      for (const name of silentMembers)
+        terminal.progress(`${name} does not respond, and keeps its faults. Run the command again when it does.`);
     });
 }
 
 function addLinkDegradation(program: Command, terminal: Terminal): void {
   type LinkOptions = ClusterFlags & { delayMs?: number; rate?: number; peer: string; oneWay?: boolean };
   const degrade = async (target: string, options: LinkOptions, fault: Partial<LinkFault> & Pick<LinkFault, 'mode'>) => {
-    const cluster = await withMemberNames(locateCluster(options));
+    const cluster = await withMemberNames(
+      locateCluster(options),
+      options.peer === '*' ? [target] : [target, options.peer],
+    );
     const names = cluster.members.map((member) => member.name);
     const name = cluster.toNames(target);
     const peer = cluster.toNames(options.peer);
@@ -148,6 +158,7 @@ function addLinkDegradation(program: Command, terminal: Terminal): void {
   };
   const addLinkCommand = (nameAndArguments: string): Command =>
     clusterCommand(program, nameAndArguments)
+      .addOption(timeoutOption())
       .option('--peer <name>', 'affect only the link to this member', '*')
       .option('--one-way', 'affect only the messages that the member sends');
   addLinkCommand('slow <member>')
@@ -166,11 +177,12 @@ function addLinkDegradation(program: Command, terminal: Terminal): void {
 
 function addByzantineFaults(program: Command, terminal: Terminal): void {
   clusterCommand(program, 'corrupt <member>')
+    .addOption(timeoutOption())
     .description('make a member of a PBFT cluster Byzantine')
     .addOption(new Option('--mode <mode>', 'Byzantine behaviour').choices(BYZANTINE_FAULTS).default('equivocate'))
     .addHelpText('after', BYZANTINE_MODES_HELP)
     .action(async (target: string, options: ClusterFlags & { mode: ByzantineFault }) => {
-      const cluster = await withMemberNames(locateCluster(options));
+      const cluster = await withMemberNames(locateCluster(options), [target]);
       const names = cluster.members.map((member) => member.name);
       const name = cluster.toNames(target);
       parseGroup(name, names);

@@ -1,13 +1,30 @@
-import { type ConnectOptions, connect, type Store } from '@polder/client';
+import { ClientError, type ConnectOptions, connect, type Store } from '@polder/client';
 import { credentialsFor } from './credentials.ts';
-import type { LocatedCluster } from './locate.ts';
+import { DEFAULT_TIMEOUT_MS, type LocatedCluster } from './locate.ts';
+import { fetchStatus } from './member-http.ts';
+import { hasAnyResponse, probeMembers } from './probe.ts';
 import { currentUser } from './user.ts';
 
 /** Connects to the cluster, using the credentials and certificates that this process was given. */
-export function connectStore(
-  { members }: LocatedCluster,
+export async function connectStore(
+  cluster: LocatedCluster,
   options: Omit<ConnectOptions, 'tls' | 'user'>,
 ): Promise<Store> {
-  const urls = members.map(({ url }) => url);
-  return connect(urls, { ...options, tls: credentialsFor(urls[0] ?? ''), user: currentUser() ?? undefined });
+  const urls = cluster.members.map(({ url }) => url);
+  const deadlineMs = performance.now() + (cluster.timeoutMs || DEFAULT_TIMEOUT_MS);
+  const attempt = () =>
+    connect(urls, { ...options, tls: credentialsFor(urls[0] ?? ''), user: currentUser() ?? undefined });
+  try {
+    return await attempt();
+  } catch (error) {
+    if (!(error instanceof ClientError && error.code === 'NoAnswer')) throw error;
+    // A longer timeout for `connect` would also wait for a cluster that is not running. A probe waits only for a busy one.
+    const { responses } = await probeMembers(
+      { ...cluster, timeoutMs: deadlineMs - performance.now() },
+      (url, signal) => fetchStatus(url, AbortSignal.any([signal, options.signal ?? signal])),
+      { isConclusive: hasAnyResponse },
+    );
+    if (!hasAnyResponse(responses)) throw error;
+    return attempt();
+  }
 }

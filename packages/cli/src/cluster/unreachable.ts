@@ -16,7 +16,11 @@ export function quorumAdvice(): string {
  * Creates the error for a command that reached no member. If `reason` is omitted, the first member is probed to find
  * the cause.
  */
-export async function unreachableError({ local, members }: LocatedCluster, reason?: string): Promise<CommandError> {
+export async function unreachableError(
+  { local, members }: LocatedCluster,
+  reason?: string,
+  options?: ErrorOptions,
+): Promise<CommandError> {
   const [first] = members;
   if (first === undefined) return new CommandError(ExitCode.noCluster, 'The cluster has no members.');
   const fullReason = reason ?? (await explainStatusFailure(first.url));
@@ -24,8 +28,8 @@ export async function unreachableError({ local, members }: LocatedCluster, reaso
   const shortReason = isRefused ? 'connection refused' : fullReason.slice(0, MAX_REASON_CHARACTERS);
   const message = `No member answers at ${members.map(({ url }) => new URL(url).host).join(', ')} (${shortReason}).`;
   // Advice on starting the members is possible only if they belong to a local `polder up`.
-  if (!isRefused || local === null) return new CommandError(ExitCode.noCluster, message);
-  return new CommandError(ExitCode.noCluster, `${message} ${await startAdvice(local, first.name)}`);
+  if (!isRefused || local === null) return new CommandError(ExitCode.noCluster, message, options);
+  return new CommandError(ExitCode.noCluster, `${message} ${await startAdvice(local, first.name)}`, options);
 }
 
 async function startAdvice(local: LocalCluster, member: string): Promise<string> {

@@ -2,7 +2,6 @@
 import { prefixRangeEnd } from '@polder/client/etcd';
 import type * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import type { LocatedCluster } from '../cluster/locate.ts';
-import { rankMemberUrls } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { callCluster } from '../kv/call-cluster.ts';
 import { parseCompare, parseOperation } from '../kv/txn-parser.ts';
@@ -73,7 +72,7 @@ export async function get(
 /** Returns the message for a missing key, with a hint if the separate register store has that key. */
 async function notFoundMessage(cluster: LocatedCluster, key: string, revision: number): Promise<string> {
   if (revision > 0) return `Key "${key}" not found at revision ${revision}.`;
-  if (!(await isRegister(await rankMemberUrls(cluster), key))) return `Key "${key}" not found.`;
+  if (!(await isRegister(cluster, key))) return `Key "${key}" not found.`;
   return describeRegister(key, 'read');
 }
 
@@ -105,7 +104,7 @@ export async function del(
   const deleted = Number(result.deleted);
   terminal.data(options.json ? JSON.stringify({ ...headerJson(result.header), deleted }) : String(deleted));
   const isOneKey = end === undefined && options.prefix !== true;
-  if (deleted === 0 && isOneKey && !options.json && (await isRegister(await rankMemberUrls(cluster), key)))
+  if (deleted === 0 && isOneKey && !options.json && (await isRegister(cluster, key)))
     terminal.progress(describeRegister(key, 'registers delete'));
 }
 
@@ -175,13 +174,19 @@ export async function memberList(cluster: LocatedCluster, options: KvOptions, te
  * to repair the cluster.
  */
 async function listMembers(cluster: LocatedCluster, timeoutMs: number): Promise<rpc.MemberListResponse> {
-  const limits = { timeoutMs: Math.min(timeoutMs, LEADER_TIMEOUT_MS) };
+  const limits = { timeoutMs: Math.min(timeoutMs / 2, LEADER_TIMEOUT_MS) };
   try {
     return await callCluster(cluster, 'read', 'memberList', { linearizable: true }, limits);
   } catch (error) {
     const { code } = ((error as Error).cause ?? {}) as { readonly code?: unknown };
-    if (code !== 'NoLeader' && code !== 'Timeout') throw error;
-    return callCluster(cluster, 'read', 'memberList', {}, { timeoutMs, needsLeader: false });
+    if (code !== 'NoLeader' && code !== 'Timeout' && code !== 'NoAnswer') throw error;
+    return callCluster(
+      cluster,
+      'read',
+      'memberList',
+      {},
+      { timeoutMs: timeoutMs - limits.timeoutMs, needsLeader: false },
+    );
   }
 }
 

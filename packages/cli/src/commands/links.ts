@@ -1,6 +1,7 @@
 /** Turns a partition into faults on the members' links, and clears such faults. */
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, type LinkFault, postLinkFaults } from '../cluster/member-http.ts';
+import { probeMembers, UNTIL_QUORUM } from '../cluster/probe.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode, usageError } from '../exit-code.ts';
 
@@ -53,30 +54,28 @@ export function planBrokenLink(first: string, second: string): LinkPlan {
 export async function applyPlan(cluster: LocatedCluster, plan: LinkPlan): Promise<void> {
   const affectedMembers = cluster.members.filter((member) => plan.has(member.name));
   // Checks reachability first, because a member that is down would leave the plan half applied.
-  const statuses = await Promise.all(affectedMembers.map(({ url }) => fetchStatus(url)));
+  const { responses: statuses } = await probeMembers({ ...cluster, members: affectedMembers }, fetchStatus, {});
   const unreachable = affectedMembers.filter((_, index) => statuses[index] === null).map(({ name }) => name);
   if (unreachable.length > 0) {
     const text = `No response from ${unreachable.join(', ')}, so no link was changed. Start, resume or omit each such member.`;
     throw new CommandError(ExitCode.failure, text);
   }
   await Promise.all(
-    affectedMembers.map((member) => postLinkFaults(member, plan.get(member.name) ?? [], cluster.local)),
+    affectedMembers.map((member) =>
+      postLinkFaults(member, plan.get(member.name) ?? [], cluster.local, cluster.timeoutMs),
+    ),
   );
 }
 
 /**
- * Clears all link faults on the reachable members, and returns those members' names. A member that is down can be
- * skipped, because its faults do not survive a restart.
+ * Clears all link faults on the members that respond. A member that is down can be skipped, because its faults do not
+ * survive a restart. A silent member keeps them.
  */
-export async function heal(cluster: LocatedCluster): Promise<string[]> {
-  const healedMembers: string[] = [];
-  await Promise.all(
-    cluster.members.map(async (member) => {
-      if ((await fetchStatus(member.url)) === null) return;
-      await postLinkFaults(member, [{ peer: '*', direction: 'both', mode: 'clear' }], cluster.local);
-      healedMembers.push(member.name);
-    }),
-  );
-  if (healedMembers.length === 0) throw await unreachableError(cluster);
-  return healedMembers.toSorted();
+export async function heal(cluster: LocatedCluster) {
+  const { responses, silentMembers, timeoutReason } = await probeMembers(cluster, fetchStatus, UNTIL_QUORUM);
+  const reachable = cluster.members.filter((_, index) => responses[index] !== null);
+  if (reachable.length === 0) throw await unreachableError(cluster, timeoutReason);
+  const clear: LinkFault = { peer: '*', direction: 'both', mode: 'clear' };
+  await Promise.all(reachable.map((member) => postLinkFaults(member, [clear], cluster.local, cluster.timeoutMs)));
+  return { healedMembers: reachable.map(({ name }) => name).toSorted(), silentMembers };
 }

@@ -1,5 +1,6 @@
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, isMember, type MemberStatus, type RelayedPeer } from '../cluster/member-http.ts';
+import { findVoters, probeMembers, UNTIL_QUORUM } from '../cluster/probe.ts';
 import { formatTable } from '../terminal.ts';
 import { escapeSingleLine } from '../visible-text.ts';
 
@@ -44,17 +45,11 @@ export interface StatusRow {
   readonly rulesVersion: number | null;
 }
 
-export async function collectStatus(cluster: LocatedCluster): Promise<StatusRow[]> {
-  const statuses = await Promise.all(cluster.members.map(({ url }) => fetchStatus(url)));
-  const voters = findVoters(statuses);
-  return cluster.members.map((member, index) => toStatusRow(member, statuses[index] ?? null, voters));
-}
-
-/** Returns the voters' names, from the newest configuration that any member knows. */
-function findVoters(statuses: readonly (MemberStatus | null)[]): ReadonlySet<string> {
-  const responses = statuses.filter((status) => status !== null);
-  const newest = responses.toSorted((a, b) => b.configuration.index - a.configuration.index).find(isMember);
-  return new Set((newest?.members ?? []).filter(({ isLearner }) => !isLearner).map(({ name }) => name));
+export async function collectStatus(cluster: LocatedCluster) {
+  const { responses, timeoutReason } = await probeMembers(cluster, fetchStatus, UNTIL_QUORUM);
+  const voters = findVoters(responses);
+  const rows = cluster.members.map((member, index) => toStatusRow(member, responses[index] ?? null, voters));
+  return { rows, timeoutReason };
 }
 
 export function toStatusRow(

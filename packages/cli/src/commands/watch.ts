@@ -3,15 +3,12 @@
 import type { Change, Entry } from '@polder/client';
 import { ClientError } from '@polder/client/etcd';
 import { createEtcdClient } from '../cluster/clients.ts';
-import type { LocatedCluster } from '../cluster/locate.ts';
+import { DEFAULT_TIMEOUT_MS, type LocatedCluster } from '../cluster/locate.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { asCommandError, callCluster } from '../kv/call-cluster.ts';
 import { polderCommand } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { encodeRangeEnd, encodeRangeStart, keyValueJson, textOrBase64, writeLine } from './kv.ts';
-
-/** The timeout for the first response. It allows enough time for an election. */
-const START_TIMEOUT_MS = 5_000;
 
 export interface WatchOptions {
   readonly prefix?: boolean;
@@ -74,7 +71,7 @@ export async function watch(
 async function readRevision(cluster: LocatedCluster, { key }: Range): Promise<number> {
   try {
     const request = { key, countOnly: true };
-    const response = await callCluster(cluster, 'read', 'range', request, { timeoutMs: START_TIMEOUT_MS });
+    const response = await callCluster(cluster, 'read', 'range', request, { timeoutMs: DEFAULT_TIMEOUT_MS });
     return Number(response.header?.revision ?? 0);
   } catch (error) {
     const { code } = ((error as CommandError).cause ?? {}) as Partial<ClientError>;

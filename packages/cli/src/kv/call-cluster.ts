@@ -51,7 +51,8 @@ export async function callCluster<Name extends EtcdMethod>(
     return await client.call(type, method, request, { timeout: timeoutMs });
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    throw wasNeverSent(error) ? await unreachableError(cluster, serverMessage(error)) : asCommandError(type, error);
+    if (error.code !== 'NoAnswer' && !wasNeverSent(error)) throw asCommandError(type, error);
+    throw await unreachableError(cluster, serverMessage(error), { cause: error });
   } finally {
     client.close();
   }

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { clusterCommand } from '../cluster/command.ts';
+import { clusterCommand, timeoutOption } from '../cluster/command.ts';
 import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { compact, del, get, type KvOptions, put, type TxnOptions, txn } from '../commands/kv.ts';
@@ -8,10 +8,6 @@ import { integerParser } from '../integer-flag.ts';
 import { parseLeaseId } from '../lease/lease-id.ts';
 import { withInterruptSignal } from '../simulate/interruption.ts';
 import type { Terminal } from '../terminal.ts';
-
-/** Longer than a member's own time limit, so that the member can report the outcome. */
-const DEFAULT_TIMEOUT_MS = 7_000;
-const MAX_TIMEOUT_MS = 600_000;
 
 export function addKvCommands(program: Command, terminal: Terminal): void {
   kvCommand(program, 'get <key> [end]')
@@ -67,9 +63,7 @@ export function addKvCommands(program: Command, terminal: Terminal): void {
 }
 
 function kvCommand(parent: Command, nameAndArguments: string): Command {
-  return clusterCommand(parent, nameAndArguments)
-    .option('--json', 'print JSON')
-    .option('--timeout-ms <n>', 'time limit in milliseconds', integerParser(1, MAX_TIMEOUT_MS), DEFAULT_TIMEOUT_MS);
+  return clusterCommand(parent, nameAndArguments).option('--json', 'print JSON').addOption(timeoutOption());
 }
 
 function collectRepeated(text: string, previous: readonly string[] | undefined): string[] {

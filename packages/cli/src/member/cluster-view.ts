@@ -1,13 +1,7 @@
 import type { LocatedCluster } from '../cluster/locate.ts';
-import {
-  type ConfiguredMember,
-  fetchStatus,
-  isLeader,
-  isMember,
-  type MemberStatus,
-  STATUS_TIMEOUT_MS,
-} from '../cluster/member-http.ts';
-import { unreachableError } from '../cluster/unreachable.ts';
+import { type ConfiguredMember, fetchStatus, isLeader, isMember, type MemberStatus } from '../cluster/member-http.ts';
+import { probeMembers, UNTIL_LEADER } from '../cluster/probe.ts';
+import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 /**
@@ -24,12 +18,14 @@ export interface ClusterView {
 }
 
 export async function fetchClusterView(cluster: LocatedCluster): Promise<ClusterView> {
-  const statuses = await Promise.all(cluster.members.map(({ url }) => fetchStatus(url, STATUS_TIMEOUT_MS, true)));
+  const fetchAsUser = (url: string, signal: AbortSignal) => fetchStatus(url, signal, true);
+  const { responses: statuses, timeoutReason } = await probeMembers(cluster, fetchAsUser, UNTIL_LEADER);
   const memberStatuses = statuses.filter((status) => status !== null && isMember(status)) as MemberStatus[];
   const bestStatus = memberStatuses.toSorted(
     (a, b) => leaderRank(b) - leaderRank(a) || b.configuration.index - a.configuration.index,
   )[0];
-  if (bestStatus === undefined) throw await unreachableError(cluster);
+  if (bestStatus === undefined) throw await unreachableError(cluster, timeoutReason);
+  if (timeoutReason !== undefined) throw new CommandError(ExitCode.failure, `${timeoutReason}. ${quorumAdvice()}`);
   const { members, configuration, leader, commit } = bestStatus;
   if (members[0]?.clientUrl === undefined) {
     throw new CommandError(

@@ -1,10 +1,13 @@
 import { ClientError, type MembershipRequest, type Reply } from '@polder/client/polder';
 import { createMemberClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
-import { rankMemberUrls } from '../cluster/member-http.ts';
+import { rankMemberUrls } from '../cluster/probe.ts';
 import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand } from '../shell-command.ts';
+
+/** Members reject a longer time limit. */
+const MAX_REQUEST_TIMEOUT_MS = 60_000;
 
 /** The cluster rejected the request, so its membership is unchanged. */
 export class MembershipRejection extends CommandError {
@@ -29,7 +32,7 @@ export async function sendMembershipRequest(
   for (const url of await rankMemberUrls(cluster)) {
     let reply: Reply<number>;
     try {
-      reply = await createMemberClient(url).changeMembership(request, timeoutMs);
+      reply = await createMemberClient(url).changeMembership(request, Math.min(timeoutMs, MAX_REQUEST_TIMEOUT_MS));
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       lastError = error.message;

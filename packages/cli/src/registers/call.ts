@@ -2,11 +2,26 @@
 import { ClientError, type RegisterOperation, type RegisterResponse, type Reply } from '@polder/client/polder';
 import { createMemberClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
+import { fetchStatus } from '../cluster/member-http.ts';
+import { hasAnyResponse, probeMembers, rankMemberUrls } from '../cluster/probe.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 /** The timeout of `isRegister`. It is short, because the result only adds a hint to a "key not found" error. */
 const HINT_TIMEOUT_MS = 1_000;
+
+/** Drops the members before the first that responds, because `callRegisters` cannot fail over from a hung member. */
+export async function skipToFirstResponder(cluster: LocatedCluster): Promise<LocatedCluster> {
+  if (cluster.members.length === 1) return cluster;
+  const { responses, timeoutReason } = await probeMembers(cluster, fetchStatus, {
+    isSufficient: hasAnyResponse,
+    // Successive commands should use the same member, so that they read their own writes.
+    isConclusive: ([first]) => first !== null,
+  });
+  if (timeoutReason !== undefined) throw await unreachableError(cluster, timeoutReason);
+  const firstIndex = responses.findIndex((status) => status !== null);
+  return { ...cluster, members: cluster.members.slice(Math.max(0, firstIndex)) };
+}
 
 /**
  * Sends a request to the first member that accepts a connection, without failing over afterwards. Throws a
@@ -44,10 +59,11 @@ export async function callRegisters(
 }
 
 /**
- * Whether the first member has a register with this name. Used to hint that the user may have meant the register store
+ * Whether the cluster has a register with this name. Used to hint that the user may have meant the register store
  * rather than the key-value store.
  */
-export async function isRegister([url]: readonly string[], key: string): Promise<boolean> {
+export async function isRegister(cluster: LocatedCluster, key: string): Promise<boolean> {
+  const [url] = await rankMemberUrls({ ...cluster, timeoutMs: HINT_TIMEOUT_MS });
   if (url === undefined || key === '') return false;
   try {
     // Unlike a read, a range also finds siblings.

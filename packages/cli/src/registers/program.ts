@@ -4,7 +4,7 @@ import type { RegisterResponse } from '@polder/client/polder';
 import { parseDuration } from '@polder/resilience/duration';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
-import { clusterCommand } from '../cluster/command.ts';
+import { clusterCommand, timeoutOption } from '../cluster/command.ts';
 import { type ClusterFlags, type LocatedCluster, locateCluster } from '../cluster/locate.ts';
 import { withMemberNames } from '../cluster/member-names.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
@@ -14,7 +14,7 @@ import { readTextFile } from '../files/text-file.ts';
 import { integerParser } from '../integer-flag.ts';
 import { polderCommand, shellQuote } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
-import { callRegisters } from './call.ts';
+import { callRegisters, skipToFirstResponder } from './call.ts';
 import { deleteKey, deletePrefix, type Entries, formatEntries, formatTimeLeft, listPages, type Send } from './keys.ts';
 import { fetchRegistersRows, formatRegistersTable, listProblems } from './status.ts';
 
@@ -113,12 +113,13 @@ function addOperatorCommands(registers: Command, terminal: Terminal): void {
   clusterCommand(registers, 'status')
     .description('show the state of the registers on each member, and how many writes it is behind')
     .option('--json', 'print JSON')
+    .addOption(timeoutOption())
     .action(async (options: ClusterFlags & { json?: boolean }) => {
       const cluster = locateCluster(options);
-      const rows = await fetchRegistersRows(cluster.members);
+      const { rows, timeoutReason } = await fetchRegistersRows(cluster);
       terminal.data(options.json ? JSON.stringify({ members: rows }) : formatRegistersTable(rows));
       for (const problem of rows.flatMap(listProblems)) terminal.progress(problem);
-      if (rows.every(({ status }) => status === null)) throw await unreachableError(cluster);
+      if (rows.every(({ status }) => status === null)) throw await unreachableError(cluster, timeoutReason);
     });
 }
 
@@ -180,8 +181,8 @@ async function createSender(options: RegisterOptions): Promise<Send> {
 
 /** Locates the cluster. With --member, the result contains only that member. */
 async function locateTarget({ member, ...flags }: RegisterOptions): Promise<LocatedCluster> {
-  if (member === undefined) return locateCluster(flags);
-  const { local, members, toNames } = await withMemberNames(locateCluster(flags));
+  if (member === undefined) return skipToFirstResponder(locateCluster(flags));
+  const { local, members, toNames } = await withMemberNames(locateCluster(flags), [member]);
   const targets = members.filter(({ name }) => name === toNames(member));
   if (targets.length > 0) return { local, members: targets };
   const names = members.map(({ name }) => name).join(', ');

@@ -1,7 +1,7 @@
 import type { RegistersStatus } from '@polder/server';
 import { createMemberClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
-import { STATUS_TIMEOUT_MS } from '../cluster/member-http.ts';
+import { probeMembers } from '../cluster/probe.ts';
 import { formatTable } from '../terminal.ts';
 
 export interface RegistersRow {
@@ -12,11 +12,12 @@ export interface RegistersRow {
   readonly behind: number | null;
 }
 
-export async function fetchRegistersRows(members: LocatedCluster['members']): Promise<RegistersRow[]> {
-  const statuses = await Promise.all(
-    members.map(async ({ name, url }) => ({ name, status: await fetchRegisterStatus(url) })),
-  );
-  return withLag(statuses);
+export async function fetchRegistersRows(cluster: LocatedCluster) {
+  const { responses, timeoutReason } = await probeMembers(cluster, fetchRegisterStatus, {
+    isSufficient: (statuses) => statuses.filter((status) => status !== null).length * 2 >= statuses.length,
+  });
+  const rows = withLag(cluster.members.map(({ name }, index) => ({ name, status: responses[index] ?? null })));
+  return { rows, timeoutReason };
 }
 
 export function withLag(rows: readonly Omit<RegistersRow, 'behind'>[]): RegistersRow[] {
@@ -74,9 +75,8 @@ function isWrong(clock: RegistersStatus['clock']): boolean {
   return clock === 'ahead' || clock === 'behind';
 }
 
-async function fetchRegisterStatus(url: string): Promise<RegistersStatus | null> {
+async function fetchRegisterStatus(url: string, signal: AbortSignal): Promise<RegistersStatus | null> {
   try {
-    const signal = AbortSignal.timeout(STATUS_TIMEOUT_MS);
     const response = await createMemberClient(url).fetch('/polder/registers/status', { signal });
     return response.ok ? ((await response.json()) as RegistersStatus) : null;
   } catch {

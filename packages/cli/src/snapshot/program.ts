@@ -1,7 +1,7 @@
 import { PROTOCOLS } from '@polder/core';
 import { type Command, Option } from 'commander';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
-import { clusterCommand } from '../cluster/command.ts';
+import { clusterCommand, timeoutOption } from '../cluster/command.ts';
 import { type ClusterFlags, locateCluster } from '../cluster/locate.ts';
 import { integerParser } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
@@ -15,6 +15,7 @@ export function addSnapshotCommand(program: Command, terminal: Terminal): void {
   clusterCommand(snapshot, 'save <file>')
     .description('save the data of a running cluster to a file')
     .option('--member <name>', 'member to read from (default: the leader, which has the newest data)')
+    .addOption(timeoutOption('time limit for finding that member, in milliseconds'))
     .addHelpText(
       'after',
       '\nThe file has a Polder-specific format. For a file that etcdctl can read, see "polder snapshot export".',

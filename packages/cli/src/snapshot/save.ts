@@ -1,10 +1,13 @@
 import { createHash } from 'node:crypto';
 import { open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { RoomChecker, syncDirectory, withTemporaryFile } from '@polder/server/internal';
 import { createMemberClient } from '../cluster/clients.ts';
-import type { LocatedCluster } from '../cluster/locate.ts';
+import { DEFAULT_TIMEOUT_MS, type LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, isLeader } from '../cluster/member-http.ts';
+import { withMemberNames } from '../cluster/member-names.ts';
+import { hasAnyResponse, probeMembers, UNTIL_LEADER } from '../cluster/probe.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { pluralize } from '../format-count.ts';
 import type { Terminal } from '../terminal.ts';
@@ -15,6 +18,7 @@ import { describeRegisters, inspectSnapshot } from './inspect.ts';
  * several seconds to start sending.
  */
 const IDLE_TIMEOUT_MS = 60_000;
+const POLL_MS = 100;
 
 /** Writes, syncs and checks a temporary file, then renames it, so that `file` is always a complete backup. */
 export async function saveSnapshot(
@@ -40,22 +44,28 @@ export async function saveSnapshot(
   }
 }
 
-async function chooseSource(
-  { members }: LocatedCluster,
-  name: string | undefined,
-): Promise<{ name: string; url: string }> {
-  const namedMember = members.find((each) => each.name === name);
+async function chooseSource(cluster: LocatedCluster, name: string | undefined): Promise<{ name: string; url: string }> {
+  if (name === undefined) return findLeader(cluster);
+  const isNamed = (member: { name: string }): boolean => member.name === name;
+  const { members } = cluster.members.some(isNamed) ? cluster : await withMemberNames(cluster, [name]);
+  const namedMember = members.find(isNamed);
   if (namedMember !== undefined) return namedMember;
-  const statuses = await Promise.all(members.map(({ url }) => fetchStatus(url)));
-  if (name !== undefined) {
-    // With --endpoints, only the members themselves know their names.
-    const url = members.find((_, i) => statuses[i]?.name === name)?.url;
-    if (url !== undefined) return { name, url };
-    const names = members.map((each, i) => statuses[i]?.name ?? each.name).join(', ');
-    throw new CommandError(ExitCode.usage, `There is no member "${name}". The members are ${names}.`);
+  const names = members.map((each) => each.name).join(', ');
+  throw new CommandError(ExitCode.usage, `There is no member "${name}". The members are ${names}.`);
+}
+
+/** Polls while any member responds, because a busy leader either comes back or is replaced in an election. */
+async function findLeader(cluster: LocatedCluster): Promise<{ name: string; url: string }> {
+  let timeoutMs = cluster.timeoutMs ?? DEFAULT_TIMEOUT_MS;
+  const deadlineMs = performance.now() + timeoutMs;
+  while (timeoutMs > 0) {
+    const { responses } = await probeMembers({ ...cluster, timeoutMs }, fetchStatus, UNTIL_LEADER);
+    const leader = cluster.members[responses.findIndex(isLeader)];
+    if (leader !== undefined) return leader;
+    if (!hasAnyResponse(responses)) break;
+    await sleep(POLL_MS);
+    timeoutMs = deadlineMs - performance.now();
   }
-  const leader = members.find((_, i) => isLeader(statuses[i] ?? null));
-  if (leader !== undefined) return leader;
   const text = 'No leader answers. To save the data of another member, which may be stale, add --member NAME.';
   throw new CommandError(ExitCode.noCluster, text);
 }

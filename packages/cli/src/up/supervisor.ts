@@ -179,7 +179,8 @@ export class Supervisor {
     if (this.#options.siblingsPrefix === undefined && this.#options.strongPrefix === undefined) return true;
     const { fetchRegistersRows } = await import('../registers/status.ts');
     const { file } = this;
-    const rows = await fetchRegistersRows(file.members.map((entry) => ({ ...entry, url: clientUrl(file, entry) })));
+    const members = file.members.map((entry) => ({ ...entry, url: clientUrl(file, entry) }));
+    const { rows } = await fetchRegistersRows({ local: null, members });
     const failed = rows.find(({ status }) => status?.state === 'failed');
     if (failed === undefined) return rows.every(({ status }) => status?.state !== 'opening');
     const reason = `The registers of ${failed.name} failed to start: ${failed.status?.failure}`;

@@ -4,13 +4,15 @@ import type { LiveAction } from '@polder/lab/live-api.d.ts';
 import { sendControlRequest } from '../../cluster/control.ts';
 import type { LocatedCluster } from '../../cluster/locate.ts';
 import { fetchStatus, type LinkFault } from '../../cluster/member-http.ts';
+import { probeMembers, UNTIL_QUORUM } from '../../cluster/probe.ts';
 import { LiveError, type Visitor } from './visitor.ts';
 
 const TIMEOUT_MS = 10_000;
 
 /** Performs the action. Throws a `LiveError` if the cluster rejects it. */
 export async function performAction(cluster: LocatedCluster, visitor: Visitor, action: LiveAction): Promise<void> {
-  const names = await Promise.all(cluster.members.map(async (each) => (await fetchStatus(each.url))?.name ?? null));
+  const { responses } = await probeMembers(cluster, fetchStatus, UNTIL_QUORUM);
+  const names = responses.map((status) => status?.name ?? null);
   if (action.type === 'cut') return cutLinks(cluster, names, visitor, action.links);
   const { local, members } = cluster;
   if (local === null) throw new LiveError(409, 'Only "polder up" can stop and start its members.');

@@ -85,7 +85,7 @@ export class ClusterPoller {
     if (isRunning && (round % ROUNDS_PER_SCRAPE === 0 || round === 1))
       void this.#scrapeMetrics(cluster).catch(() => undefined);
     const statuses = await Promise.all(
-      members.map(async ({ url }) => (isRunning ? fetchStatus(url, STATUS_TIMEOUT_MS) : null)),
+      members.map(async ({ url }) => (isRunning ? fetchStatus(url, AbortSignal.timeout(STATUS_TIMEOUT_MS)) : null)),
     );
     for (const [i, status] of statuses.entries()) {
       if (status !== null) this.#lastStatuses.set(members[i]?.url ?? '', status);
