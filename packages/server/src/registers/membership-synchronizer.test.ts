@@ -39,7 +39,8 @@ function createLeader(situation: Situation) {
     { checks: SYSTEM_CLOCK, machine, requests: { submit }, status, clusterMembers: { nameOf: (id) => `m${id}` } },
     1,
     {
-      status: () => ({ phase, membership: machine.registers, voting, joinedMembers, away }) as never,
+      status: () =>
+        ({ phase, membership: machine.registers, voting, joinedMembers, away, joined: !lagging.includes(1) }) as never,
       changeMembership() {},
       setRulesVersion() {},
       open() {},
@@ -70,6 +71,7 @@ describe('the guard of membership changes', () => {
     ['removing a voter that blocks the epoch', { voters: THREE, registerVoters: [1, 2], away: [2] }, [1, 3]],
     ['removing a learner', { voters: THREE, learners: [4], phase: 'failed' }, THREE],
     ['removing a leader without registers', { voters: THREE, phase: 'failed' }, [2, 3]],
+    ['removing a leader that is stuck', { voters: FOUR, lagging: FOUR, away: [2, 3, 4] }, [2, 3, 4]],
     ['changes beside the first release', { voters: FOUR, lagging: FOUR, rulesVersion: 1 }, THREE],
     ['changes once the registers are lost', { voters: [1, 4], registerVoters: THREE }, [4]],
   ])('allows %s', (_, situation, nextVoters) => {
@@ -83,6 +85,7 @@ describe('the guard of membership changes', () => {
     ['removing a voter that has yet to report', { voters: FOUR, lagging: [2, 4] }, [1, 3, 4]],
     ['removing before a promotion has its epoch', { voters: FOUR, registerVoters: THREE }, [1, 3, 4]],
     ['removing before a demotion has its epoch', { voters: THREE, learners: [4], registerVoters: FOUR }, THREE],
+    ['removing at a leader that is stuck', { voters: FOUR, lagging: FOUR, away: [2, 3, 4] }, THREE],
     ['removing a majority', { voters: THREE }, [1]],
     ['removing at a leader without registers', { voters: FOUR, phase: 'failed' }, THREE],
     ['removing at a leader that replays its log', { voters: FOUR, rulesVersion: 1, appliedIndex: 1 }, THREE],

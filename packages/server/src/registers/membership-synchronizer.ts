@@ -28,7 +28,7 @@ const STALL_TIMEOUT_MS = 60_000;
 /** From this state-machine version on, the cluster's state includes the members of the registers. */
 const MIN_RULES_VERSION = 2;
 const RECONFIGURING =
-  'the registers are still applying a membership change, or lack a quorum. Try again, or run "polder registers status".';
+  'the registers are still applying a membership change, or lack a quorum. Try again. If this lasts, run "polder registers status", and let a member with ready registers lead.';
 
 /** The parts of the cluster that the registers need. */
 export interface ClusterView {
@@ -139,7 +139,7 @@ export class MembershipSynchronizer {
     // Registers that have lost too many voters can never reconfigure, so there is nothing to wait for.
     if (agreed !== null && !hasBlockingSet(agreed, idsOf(configuration.members))) return null;
     const status = this.#registers.status();
-    return status?.phase === 'running'
+    return status?.phase === 'running' && !isCutOff(status)
       ? this.#checkHolders(voterChange, status)
       : this.#checkWithoutRegisters(voterChange);
   }
@@ -176,7 +176,9 @@ export class MembershipSynchronizer {
     const isSettled = agreed === null || nextMembership(agreed, this.#cluster.status().configuration) === null;
     const others = departing.filter((id) => id !== this.#member);
     if ((isSettled && promoted.length + others.length === 0) || this.#mayBypassStall(others, connected)) return null;
-    return changeUnderWay("the leader's registers are not running. Transfer the leadership, and try again.");
+    return changeUnderWay(
+      "the leader's registers are not running, or reach no peer. Transfer the leadership, and try again.",
+    );
   }
 
   /** No timeout takes away a responsive voter, because the registers may need it to recover. */
@@ -223,6 +225,11 @@ function voterIdsOf(members: Members): number[] {
 /** Whether `ids` intersect every majority of the voters. */
 function hasBlockingSet({ voters }: Membership, ids: readonly number[]): boolean {
   return voters.filter((id) => ids.includes(id)).length >= minBlockingSetSize(voters);
+}
+
+/** Whether the registers have not joined their epoch and hear no peer, so that they know nothing about the others. */
+function isCutOff({ joined, away, membership }: HostStatus): boolean {
+  return !joined && away.length === membership.members.length - 1;
 }
 
 function changeUnderWay(reason: string): PolderError {
