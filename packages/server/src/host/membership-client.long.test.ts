@@ -37,7 +37,7 @@ const createSum = () => {
 };
 
 describe('an embedded member', () => {
-  it('adds a learner, promotes it, and replaces a member in one step', async () => {
+  it('adds a learner, promotes it, and replaces a member in one call', async () => {
     const network = new LocalNetwork();
     const first = await startTestMember(network, 1, false);
     await first.put('key', 'value');

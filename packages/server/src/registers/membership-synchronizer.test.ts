@@ -66,7 +66,11 @@ describe('the guard of membership changes', () => {
     ['removing a healthy voter', { voters: FOUR }, THREE],
     ['removing a lagging voter', { voters: FOUR, lagging: [4] }, THREE],
     ['removing one of two stuck voters', { voters: FIVE, lagging: [4, 5], away: [4, 5] }, FOUR],
-    ['removing a dead voter while another lags', { voters: FOUR, lagging: [3], disconnected: [4] }, THREE],
+    [
+      'removing a dead voter while another is stuck',
+      { voters: FOUR, lagging: [3], away: [3], disconnected: [4] },
+      THREE,
+    ],
     ['removing a healthy voter while another is dead', { voters: FIVE, lagging: [2], disconnected: [2] }, FOUR],
     ['removing a voter that blocks the epoch', { voters: THREE, registerVoters: [1, 2], away: [2] }, [1, 3]],
     ['removing a learner', { voters: THREE, learners: [4], phase: 'failed' }, THREE],
@@ -98,6 +102,7 @@ describe('the guard of membership changes', () => {
 
   it.each<Row>([
     ['removing a dead voter without a quorum', { voters: THREE, lagging: THREE, disconnected: [3] }, [1, 2]],
+    ['removing a dead voter while another fetches', { voters: FOUR, lagging: [3], disconnected: [4] }, THREE],
     ['promoting without a quorum', { voters: THREE, learners: [4], lagging: FOUR }, FOUR],
     ['removing a dead voter without registers', { voters: FOUR, phase: 'failed', disconnected: [4] }, THREE],
   ])('allows %s after a minute', (_, situation, nextVoters) => {

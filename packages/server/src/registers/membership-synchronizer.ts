@@ -161,9 +161,13 @@ export class MembershipSynchronizer {
     if (departing.length === 0) return null;
     // A replacement takes two steps, so that the new voter can supply the data once the old one has gone.
     if (promoted.length > 0) return changeUnderWay(RECONFIGURING);
-    // An unresponsive member supplies nothing, and may be what the others are waiting for.
-    const lagging = voterIdsOf(members).find((id) => connected.includes(id) && !votingHolders.includes(id));
-    if (lagging !== undefined && departing.some((id) => responsive.includes(id)))
+    // An unresponsive member supplies nothing, and may be what the others are waiting for. So its departure waits only
+    // for voters that are fetching, and not for ever.
+    const isAwaited = departing.some((id) => responsive.includes(id))
+      ? (id: number) => connected.includes(id) && !votingHolders.includes(id)
+      : (id: number) => responsive.includes(id) && !holders.includes(id);
+    const lagging = voterIdsOf(members).find(isAwaited);
+    if (lagging !== undefined && !this.#mayBypassStall(departing, responsive))
       return this.#notFetchedError('ChangeUnderWay', lagging);
     const next = nextMembership(membership, { joint: false, members });
     if (next === null || mayAdvanceEpoch(membership, votingHolders, next)) return null;

@@ -122,7 +122,7 @@ it.each([
     await expect(m1.membership.replace('m2', 'm4', { timeoutMs: 1_500 })).rejects.toThrow();
     expect(m1.membership.list().map(({ votes }) => votes)).toEqual([true, true, true, false]);
     mayFetch = true;
-    // The leader may still be working on the first request.
+    // An election leaves the outcome unknown.
     await retryOn(
       async () => {
         if (m1.membership.list().length === 4) await m1.membership.replace('m2', 'm4', LONG_TIMEOUT);
