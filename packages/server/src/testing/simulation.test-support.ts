@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { sleep } from '../base/waiting.ts';
 import { SeededRandom } from '../sqlite/testing/seeded-random.ts';
 
-export class VirtualClock {
+class VirtualClock {
   #nowMs = 1;
   /** The next timer is the last. */
   #timers = [];

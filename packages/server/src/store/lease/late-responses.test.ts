@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
 import { OperationError } from '../../base/errors.ts';
 import { raceDeadline, sleep } from '../../base/waiting.ts';
-import { VirtualClock } from '../../testing/simulation.test-support.ts';
+import { Simulation } from '../../testing/simulation.test-support.ts';
 import { LeaseKeeper } from './lease-keeper.ts';
 
 const LOOKUP = { value: { type: 'ok', response: { type: 'leaseGet', lease: { ttlSeconds: 10 } } } };
 
 /** Member 2 forwards to member 1, whose linearizable reads take `readMs`. */
 function connectKeepers({ readMs = 0, latencyMs = 1, lostFrames = 0 }) {
-  const clock = new VirtualClock();
+  const { clock } = new Simulation(1);
   const listeners = {};
   const senders = [];
   const read = (_, limit) => raceDeadline(clock, limit, sleep(clock, readMs)).then(() => LOOKUP);
