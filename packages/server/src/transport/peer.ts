@@ -13,9 +13,10 @@ const MIN_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 1_000;
 /**
  * TCP connect timeout. The kernel retransmits a lost SYN only after 1, 3 and 7 s, so a healed network would go
- * unnoticed for seconds. Giving up early avoids that, because a new attempt sends its SYN immediately.
+ * unnoticed for seconds. Giving up early avoids that, because a new attempt sends its SYN immediately. This is the
+ * longest timeout with which a SYN still leaves every second.
  */
-const CONNECT_TIMEOUT_MS = 1_000;
+const CONNECT_TIMEOUT_MS = 2_000;
 
 export interface Address {
   readonly host: string;
