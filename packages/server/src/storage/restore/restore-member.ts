@@ -8,7 +8,7 @@ import { checksumOfBackup, readBackup } from '../backup/backup.ts';
 import { readRegisterRecords, readRegistersSummary } from '../backup/registers-section.ts';
 import type { FileDisk } from '../disk/file-disk.ts';
 import { REGISTERS_DIRECTORY } from '../disk/state-kind.ts';
-import { LmdbStorage } from '../lmdb-storage.ts';
+import { LmdbStorage, type LmdbStorageOptions, type MemberStorage } from '../lmdb-storage.ts';
 import { deriveBackupId } from './backup-id.ts';
 import {
   type Completions,
@@ -65,7 +65,12 @@ const DEFAULT_REVISION_BUMP = 1_000_000_000;
  * contents are unusable. Throws `MalformedBytes` (if the backup is damaged or incomplete), `InvalidRequest`, or an
  * error from `FileDisk.open`.
  */
-export async function restoreMember(options: RestoreOptions): Promise<void> {
+export function restoreMember(options: RestoreOptions): Promise<void> {
+  return restoreWithStorage(options, (location) => new LmdbStorage(location));
+}
+
+/** Like `restoreMember`, for the simulator, which cannot run LMDB. */
+export async function restoreWithStorage(options: RestoreOptions, createStorage: CreateStorage): Promise<void> {
   checkArgument(OPTIONS_VALIDATOR, options, 'options');
   const { file, dataDirectory, cluster, member, consensus = 'raft', bumpRevision = DEFAULT_REVISION_BUMP } = options;
   const checksum = (await checksumOfBackup(file)) + bumpRevision;
@@ -73,12 +78,14 @@ export async function restoreMember(options: RestoreOptions): Promise<void> {
   const owner = { cluster, member, consensus, state: 'store', backupId: deriveBackupId(checksum) } as const;
   await withDisk(dataDirectory, owner, async (disk, completions) => {
     const state = CRASH_TOLERANT_PROTOCOLS.includes(consensus)
-      ? await restoreStore(disk, completions, source)
+      ? await restoreStore(disk, completions, source, createStorage)
       : await readState(source);
     if ((await readRegistersSummary(file)) !== null) await restoreRegisters(options);
     await recordStateInLog(disk, completions, { index: FIRST_INDEX, term: source.term }, state);
   });
 }
+
+type CreateStorage = (options: LmdbStorageOptions) => MemberStorage;
 
 interface RestoreSource {
   readonly file: string;
@@ -87,9 +94,14 @@ interface RestoreSource {
 }
 
 /** Creates the store, and returns its name. */
-async function restoreStore(disk: FileDisk, completions: Completions, source: RestoreSource): Promise<string> {
+async function restoreStore(
+  disk: FileDisk,
+  completions: Completions,
+  source: RestoreSource,
+  createStorage: CreateStorage,
+): Promise<string> {
   const { cluster, member, directory } = disk.identity;
-  const storage = new LmdbStorage({
+  const storage = createStorage({
     directory: disk.directory,
     // This must match the owner name that the member uses when it starts.
     owner: `${cluster}/${member}#${directory}`,

@@ -1,6 +1,11 @@
 /** Bugs that a test injects into the simulated members, to show that the search finds them. */
 import { SelfReplacement } from '../../host/membership/self-replacement.ts';
+import { Requests } from '../../host/requests.ts';
+import { MembershipSynchronizer } from '../../registers/membership-synchronizer.ts';
+import { FileDisk } from '../../storage/disk/file-disk.ts';
 import { HashExchange } from '../../store/integrity/hash-exchange.ts';
+import { FailureDetector } from '../../transport/keep-alive.ts';
+import { wrapMethod } from './guarantee-probes.ts';
 
 export const BUGS = {
   'takes any notice for its admission'() {
@@ -14,6 +19,31 @@ export const BUGS = {
   },
   'takes a missing hash for 0': () => fillMissingHashes(() => 0),
   'takes silence for agreement': () => fillMissingHashes(([hash]) => hash),
+  'removes a voter before the new one has the registers'() {
+    MembershipSynchronizer.prototype.findChangeBlocker = () => null;
+  },
+  'acknowledges before its sync'() {
+    const { submit } = FileDisk.prototype;
+    FileDisk.prototype.submit = function (token, operation) {
+      if (operation.type !== 'sync' || !operation.file.endsWith('.wal')) return submit.call(this, token, operation);
+      // The token completes with the write. The sync follows at once, under a token that nobody awaits.
+      submit.call(this, token, { type: 'append', file: operation.file, bytes: new Uint8Array(0) });
+      queueMicrotask(() => submit.call(this, -token, operation));
+    };
+    const { onComplete } = FileDisk.prototype;
+    FileDisk.prototype.onComplete = function (deliver) {
+      onComplete.call(this, (token, result) => token > 0 && deliver(token, result));
+    };
+  },
+  'renews a lease without a quorum'() {
+    wrapMethod(Requests.prototype, 'read', async function (read, query) {
+      const local = query.type === 'leaseGet' ? this.readLocally(query) : null;
+      return local?.value.type === 'ok' ? local : read();
+    });
+  },
+  'never times out a silent peer'() {
+    FailureDetector.prototype.checkForTimeout = () => false;
+  },
 };
 
 function fillMissingHashes(choose) {

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { startReplicatedOnDisk } from '../../embed/state-machine/disk/replicated-on-disk.ts';
 import { startReplicated } from '../../embed/state-machine/replicated.ts';
 import { oracle } from './current-oracle.ts';
+import { installProbes } from './guarantee-probes.ts';
 import { PEER_PORT } from './hosts.ts';
 import { AsyncDiskList, DiskList, MemoryList } from './lists.ts';
 import { notAppliedError, serveOperations } from './operation-server.ts';
@@ -11,11 +12,14 @@ const LIMIT = { timeoutMs: 2_000 };
 const DISK_FAILURE = /EIO|ENOSPC|DiskFull|DiskError/;
 
 const machine = Number(process.env.MEMBER);
-const { kind, ...config } = oracle.config;
+const { kind, survivor, ...config } = oracle.config;
+const toAddresses = (number, id = number) => {
+  return { id, name: `m${number}`, peerHost: `member-${number}`, peerPort: PEER_PORT };
+};
 const options = {
   ...config,
   name: `m${machine}`,
-  members: [1, 2, 3].map((id) => ({ id, name: `m${id}`, peerHost: `member-${id}`, peerPort: PEER_PORT })),
+  members: [1, 2, 3].map((id) => toAddresses(id)),
   dataDirectory: '/data/list',
   logTo: { write: (line) => oracle.log(machine, line) },
 };
@@ -44,6 +48,42 @@ async function appendInSession(value) {
   sessions.push(session);
 }
 
+async function waitUntil(condition) {
+  while (!condition()) await sleep(100);
+}
+
+async function restartWith(changes) {
+  Object.assign(options, changes);
+  const stopped = member;
+  await stopped.close({ graceful: false });
+  await waitUntil(() => member !== null && member !== stopped);
+}
+
+/** Once the members agree, two of them are lost. The survivor recovers alone, and new members take their machines. */
+async function loseMajority() {
+  await waitUntil(() => oracle.isRecovering);
+  const others = [1, 2, 3].filter((number) => number !== survivor);
+  if (machine !== survivor) {
+    const self = toAddresses(machine, 4 + others.indexOf(machine));
+    return restartWith({ join: true, members: [self], dataDirectory: '/data/joined' });
+  }
+  const items = member.readLocal(String);
+  await restartWith({ recover: true });
+  for (const { name, peerHost, peerPort } of others.map((number) => toAddresses(number))) {
+    await sleep(1_000);
+    await member.membership.add({ peerHost, peerPort });
+    await member.membership.promote(name);
+  }
+  // The option is still set, and must do nothing the second time.
+  await restartWith({});
+  if ((await member.read(String)) !== items || member.membership.list().length !== 3)
+    oracle.fail('Recovery', `m${machine} has lost items or members`);
+  oracle.hasRecovered = true;
+  polder.reached('a survivor recovers');
+}
+
+installProbes(machine);
+if (survivor !== null) loseMajority().catch((error) => oracle.fail('Recovery', error.stack));
 serveOperations({
   read: () => requireMember().read((items) => [...items], LIMIT),
   async append({ value }) {
@@ -70,6 +110,7 @@ for (; !stopController.signal.aborted; await sleep(1_000)) {
   member = null;
   idleSessions = [];
   if (stopController.signal.aborted) break;
+  if (error === null) continue;
   oracle.note(`${machine} has stopped: ${error.code} ${error.message}`);
   if (!DISK_FAILURE.test(`${error.code} ${error.message}`))
     oracle.fail('No stop', `m${machine}: ${error.code} ${error.stack}`);

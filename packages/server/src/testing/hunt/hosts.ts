@@ -4,3 +4,5 @@ export const SERVICE_COUNT = 2;
 export const HOSTS = ['m1', 'm2', 'm3', 'm4'];
 export const CLIENT_PORT = 2379;
 export const PEER_PORT = 2380;
+export const FIRST_CLUSTER = 'first';
+export const RESTORED_CLUSTER = 'restored';

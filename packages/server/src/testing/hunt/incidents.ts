@@ -3,6 +3,7 @@
  * recovery. Random faults rarely hit those moments.
  */
 import { HOSTS } from './hosts.ts';
+import { beginOutage, isolate } from './outages.ts';
 
 const INCIDENTS = [
   ['wipe'],
@@ -22,10 +23,25 @@ const STEP = /replacement|claimed|voter|^started|space|full|registers|^operator/
 const FREQUENT_STEP = /leader changed|snapshot/;
 const MAX_STRIKES = 7;
 
+/** Chooses the seed's incident, and turns off the features that would contradict it. */
+export function chooseIncident(oracle) {
+  const { config } = oracle;
+  if (config.minVoters < 3) config.incident = ['members'];
+  else config.incident = oracle.draw(3) === 0 ? ['outage'] : oracle.pick(INCIDENTS);
+  if (!config.incident.includes('outage')) return;
+  config.recipes = config.recipes.filter((recipe) => recipe !== 'transfer' && recipe !== 'changeMembers');
+  delete config.memberOptions.quotaBytes;
+}
+
 export function beginIncident(oracle) {
+  const { incident } = oracle.config;
+  if (incident.includes('outage')) return oracle.after(oracle.draw(1_000_000), () => beginOutage(oracle));
+  if (oracle.draw(2) === 0)
+    for (const host of HOSTS)
+      oracle.after(0, { type: 'diskSlow', member: oracle.numberOf(host), times: oracle.drawDelayUs(100, 6) });
   const victim = oracle.pick(HOSTS.slice(0, 3));
   const startUs = 1_200_000 + oracle.draw(1_500_000);
-  for (const kind of oracle.pick(INCIDENTS)) {
+  for (const kind of incident) {
     oracle.note(`the incident is ${kind} at ${victim}`);
     planDamage(oracle, kind, victim, startUs);
   }
@@ -71,19 +87,13 @@ function strike(oracle, host, victim) {
     oracle.after(delayUs + extraUs + oracle.drawDelayUs(2_500_000, 5), repair);
   };
   const crash = (id, power) => briefly({ type: 'crash', member: id, power }, { type: 'restart', member: id });
-  const links = all
-    .filter((id) => id !== member)
-    .flatMap((id) => [
-      [id, member],
-      [member, id],
-    ]);
   const strikes = [
     () => crash(member, false),
     () => crash(member, true),
     () => crash(member, true),
     () => all.map((id) => crash(id, false)),
     () => all.map((id) => crash(id, true)),
-    () => briefly({ type: 'partition', shape: 'isolate', links }, { type: 'heal' }, 1_000_000),
+    () => briefly(isolate(oracle, member), { type: 'heal' }, 1_000_000),
     () => briefly({ type: 'pause', member }, { type: 'resume', member }, 1_000_000),
     () => oracle.after(delayUs, { type: 'terminate', member, graceMs: 10_000 }),
   ];

@@ -2,6 +2,7 @@
 import { inProcess } from '@polder/client';
 import { startMember } from '../../embed/member/member.ts';
 import { oracle } from './current-oracle.ts';
+import { installProbes } from './guarantee-probes.ts';
 import { PEER_PORT } from './hosts.ts';
 import { serveOperations } from './operation-server.ts';
 
@@ -9,6 +10,7 @@ const LIMIT = { timeout: 3_000 };
 const STRONG = { level: 'strong', ...LIMIT };
 
 const machine = Number(process.env.MEMBER);
+installProbes(machine);
 const member = await startMember({
   ...oracle.config,
   name: `m${machine}`,

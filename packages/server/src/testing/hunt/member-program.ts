@@ -1,14 +1,20 @@
 /** A host of the cluster: the loop of `polder serve`, under a service manager that restarts it after a second. */
+import { scryptSync } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KvStateMachine } from '@polder/core/kv';
+import { PasswordHasher } from '../../api/auth/passwords.ts';
 import { runMember } from '../../embed/member/run-member.ts';
 import { FileDisk } from '../../storage/disk/file-disk.ts';
+import { realFileSystem } from '../../storage/disk/file-system.ts';
+import { restoreWithStorage } from '../../storage/restore/restore-member.ts';
 import { BUGS } from './bugs.ts';
 import { oracle } from './current-oracle.ts';
 import { FileStorage } from './file-storage.ts';
-import { CLIENT_PORT, PEER_PORT } from './hosts.ts';
+import { installProbes, probed } from './guarantee-probes.ts';
+import { CLIENT_PORT, FIRST_CLUSTER, HOSTS, PEER_PORT, RESTORED_CLUSTER } from './hosts.ts';
+import { LocalClient } from './local-client.ts';
 
 /** How long a removed member may take to notice, before the operator stops it. */
 const REMOVAL_GRACE_US = 8_000_000;
@@ -24,6 +30,7 @@ const environment = {
   replacementIntervalMs: 3_000,
   sizes: config.sizes,
   createStorage: (options) => new FileStorage(options),
+  fileSystem: { ...realFileSystem, mkdir: makeDirectory },
 };
 let member = null;
 let isLogSuspect = false;
@@ -34,11 +41,20 @@ const toAddresses = (host, id) => {
   return { id, name: host, peerHost: host, clientHost: host, peerPort: PEER_PORT, clientPort: CLIENT_PORT };
 };
 
+/** A new member's registers may start long after its store, as they do if there is much to copy. */
+async function makeDirectory(path) {
+  const delayUs = oracle.placements[name]?.registersDueUs - oracle.nowUs;
+  if (basename(path) === 'registers' && delayUs > 0) await sleep(delayUs / 1_000 + 10);
+  return realFileSystem.mkdir(path);
+}
+
 function log(line) {
   const { code, msg } = JSON.parse(line);
   isLogSuspect ||= code === 'SuspectLog';
   if (code === 'AwaitsAdmission') oracle.lostHosts.add(name);
   if (/^(SetAside|Admitted|SuspectLog|LogTruncated|CorruptCluster)$/.test(code)) polder.reached(code);
+  if (/compacted the history auto/.test(msg)) polder.reached('automatic compaction');
+  if (/reached its quota/.test(line)) polder.reached('the quota is reached');
   if (/hashes differ/.test(msg) && oracle.divergedHost === null) oracle.fail('No false alarm', `${name}: ${line}`);
   if (/hashes agree/.test(msg) && oracle.divergedHost !== null)
     oracle.fail('Different data never agree', `${name}: ${line}`);
@@ -67,12 +83,15 @@ function damageFile(dataDirectory, kind) {
 }
 
 /** Does once a second what the manual asks of an operator, and the damage that the oracle has ordered. */
-function supervise(placement, dataDirectory) {
+function supervise(placement, { dataDirectory, quotaBytes }) {
   const folder = oracle.deleteWhileRunning[name];
   delete oracle.deleteWhileRunning[name];
+  // A sync of a deleted file succeeds.
+  if (folder === '') probed.guarantees.onLyingDisk(probed.id);
   if (folder !== undefined) rmSync(join(dataDirectory, folder), { recursive: true, force: true });
   const isRemoved = oracle.nowUs > placement.removedAtUs + REMOVAL_GRACE_US;
-  const needsRestart = oracle.isHealed && /EIO|ENOSPC/.test(getRegistersStatus()?.failure);
+  const needsRestart =
+    oracle.isHealed && (quotaBytes !== undefined || /EIO|ENOSPC/.test(getRegistersStatus()?.failure));
   // A log that was only torn is safe to trust.
   const isSuspect = (isLogSuspect && member.leader() === null) || getRegistersStatus()?.isLogSuspect;
   const isBlocked = isSuspect && oracle.lostHosts.size > 0 && !oracle.lostHosts.has(name);
@@ -84,11 +103,14 @@ function supervise(placement, dataDirectory) {
 /** Resolves with the error that stopped the member, or with null. */
 function serve(placement, options) {
   let timer;
+  const startRevision = oracle.revision;
   return runMember(options, environment, (current) => {
     member = current;
-    if (member === null) return clearInterval(timer);
     oracle.members[name] = member;
-    timer = setInterval(() => supervise(placement, options.dataDirectory), 1_000);
+    if (member === null) return clearInterval(timer);
+    oracle.hosts[name] = probed.host;
+    if (config.hasLocalClients) void new LocalClient(name, member, startRevision).run();
+    timer = setInterval(() => supervise(placement, options), 1_000);
   });
 }
 
@@ -100,14 +122,20 @@ async function runPlacement(placement) {
     // A planned disk error has hit the damage itself.
   }
   delete oracle.damageAtStart[name];
-  const founders = [1, 2, 3].map((id) => toAddresses(`m${id}`, id));
+  const isRestored = placement.backup !== undefined;
+  if (isRestored && !existsSync(dataDirectory)) await restore(placement.backup, dataDirectory);
+  const founders = HOSTS.slice(0, isRestored ? 3 : config.founderCount).map((host, i) => toAddresses(host, i + 1));
   const error = await serve(placement, {
     ...(placement.id === undefined
       ? { members: founders }
       : { join: true, members: [toAddresses(name, placement.id)] }),
+    ...config.memberOptions,
+    // After the faults, the operator raises the quota.
+    ...(oracle.isHealed && { quotaBytes: undefined }),
+    cluster: isRestored ? RESTORED_CLUSTER : FIRST_CLUSTER,
     name,
     dataDirectory,
-    storage: config.hasStoreOnDisk ? 'lmdb' : 'memory',
+    storage: config.hasStoreOnDisk || isRestored ? 'lmdb' : 'memory',
     autoReplace: true,
     trustLog,
     consensus: config.consensus,
@@ -115,11 +143,24 @@ async function runPlacement(placement) {
     registers: { buckets: [{ prefix: 'siblings/', admits: 'siblings' }] },
     logTo: { write: log },
   }).catch((failure) => failure);
-  oracle.members[name] = null;
   oracle.note(`${name} has stopped: ${error?.code} ${error?.message}`);
   const isExpected =
     error === null || EXPECTED_STOPS.test(error.code) || (error.code === 'Removed' && placement.isLeaving);
   if (!isExpected && !stopController.signal.aborted) oracle.fail('No stop', `${name}: ${error.code} ${error.stack}`);
+}
+
+async function restore(backup, dataDirectory) {
+  const file = '/data/backup.db';
+  writeFileSync(file, backup);
+  const options = { file, dataDirectory, cluster: RESTORED_CLUSTER, member: name, consensus: config.consensus };
+  await restoreWithStorage(options, environment.createStorage);
+}
+
+/** A hash names its own cost. The real cost would take most of a seed's time. */
+function hashPasswordsCheaply() {
+  const salt = Buffer.alloc(16);
+  PasswordHasher.prototype.hash = async (password) =>
+    Buffer.concat([Buffer.from([4, 8]), salt, scryptSync(password, salt, 32, { N: 2 ** 4, r: 8 })]);
 }
 
 function reportMemberIds() {
@@ -141,6 +182,8 @@ function diverge() {
 }
 
 BUGS[oracle.bug]?.();
+installProbes(oracle.numberOf(name));
+hashPasswordsCheaply();
 reportMemberIds();
 if (oracle.divergedHost === name) diverge();
 oracle.members[name] = null;

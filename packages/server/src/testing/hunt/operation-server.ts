@@ -7,14 +7,27 @@ export function notAppliedError(code) {
   return Object.assign(new Error(code), { code, outcome: 'notApplied' });
 }
 
+/** Returns an operation that refuses a call while an earlier one runs. */
+export function oneAtATime(operate) {
+  let isBusy = false;
+  return async (operation) => {
+    if (isBusy) throw notAppliedError('Busy');
+    isBusy = true;
+    try {
+      return await operate(operation);
+    } finally {
+      isBusy = false;
+    }
+  };
+}
+
 async function perform(operations, operation) {
   try {
     const value = (await operations[operation.f](operation)) ?? null;
     polder.reached(operation.f);
     return { completion: 'ok', value };
   } catch (error) {
-    if (error.code === undefined || error.name === 'AssertionError')
-      oracle.fail('Errors have codes', `${operation.f}: ${error.stack}`);
+    oracle.onError(operation.f, error);
     return { completion: error.outcome === 'notApplied' ? 'fail' : 'info', value: `${error.code}: ${error.message}` };
   }
 }

@@ -1,74 +1,65 @@
-/** The operator's machine. It changes the membership on request, and audits the cluster once the faults have ended. */
+/** The operator's machine. It administers the cluster during the faults, and audits it once they have ended. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { checkAccessControl, enableAuth } from './access-control.ts';
 import { audit } from './audit.ts';
 import { oracle } from './current-oracle.ts';
-import { HOSTS, PEER_PORT } from './hosts.ts';
-import { request } from './member-requests.ts';
+import { HOSTS, RESTORED_CLUSTER } from './hosts.ts';
+import { expect, RETRY_MS, request, requestBytes, retry } from './member-requests.ts';
+import { changeAtRandom, promoteLearners } from './membership-changes.ts';
 
-const RETRY_MS = 300;
-
-/** Repeats a step at changing members until it succeeds, as the manual says. */
-async function retry(step) {
-  for (;;) {
-    try {
-      return await step(oracle.pick(oracle.placedHosts));
-    } catch (error) {
-      oracle.auditProblem = error.message;
-      oracle.note(`operator: ${error.message}`);
-      await sleep(oracle.isHealed ? 1_000 : RETRY_MS);
-    }
-  }
-}
-
-async function changeMembers(via, change) {
-  const { member } = await request(via, '/polder/members', { request: change });
-  oracle.log(via, JSON.stringify({ msg: `operator: ${JSON.stringify(change)}` }));
-  return member;
-}
-
-async function add(host) {
-  const id = await retry((via) => {
-    if (oracle.members[host]) throw new Error(`the removed member on ${host} still runs`);
-    return changeMembers(via, { type: 'add', host, port: PEER_PORT, keepsPlaceFor: 'voter' });
-  });
-  oracle.placements[host] = { id, directory: `joined-${id}` };
-  polder.reached('a member is added');
-}
-
-async function remove(host) {
-  const placement = oracle.placements[host];
-  await retry(async (via) => {
-    const { members } = await request(via, '/v3/cluster/member/list', { linearizable: true });
-    const target = members.find(({ name }) => name === host);
-    if (target === undefined && placement.isLeaving) return;
-    if (members.length < HOSTS.length || members.some(({ isLearner }) => isLearner))
-      throw new Error('a member is still joining');
-    const { id } = (await request(via, '/polder/status')).members.find(({ name }) => name === host);
-    placement.isLeaving = true;
-    await changeMembers(via, { type: 'change', changes: [{ type: 'remove', member: id }], waits: true });
-  });
-  placement.removedAtUs = oracle.nowUs;
-  oracle.placements[host] = null;
-  polder.reached('a member is removed');
-}
+const { config } = oracle;
 
 /** Only a cluster that has formed tolerates the loss of a disk. */
 async function waitUntilFormed() {
   await retry((via) => request(via, '/v3/kv/put', { key: btoa('balance'), value: btoa('right') }));
+  if (config.hasAuth) await enableAuth();
   for (const host of oracle.placedHosts)
     await retry(() => request(host, '/readyz').then(() => request(host, '/readyz/registers')));
   oracle.isFormed = true;
 }
 
+async function changeMembersOnRequest() {
+  for (; !oracle.isHealed; await sleep(RETRY_MS)) {
+    if (!oracle.isChangeWanted && config.minVoters > 1) continue;
+    await changeAtRandom();
+    oracle.isChangeWanted = false;
+  }
+  await promoteLearners();
+}
+
+/** Resolves with a backup, and with the writes that it must contain. */
+async function takeBackup() {
+  await sleep(oracle.draw(oracle.faultPhaseUs / 1_000));
+  return retry(async (via) => {
+    const acknowledged = structuredClone(oracle.acknowledged);
+    return { acknowledged, bytes: await requestBytes(via, '/polder/snapshot') };
+  });
+}
+
+const isRestoredOrEmpty = (host) => !oracle.members[host] || oracle.hosts[host].options.cluster === RESTORED_CLUSTER;
+
+/** Restores the hosts one by one, so that members of the two clusters meet. */
+async function restore({ bytes, acknowledged }) {
+  oracle.isRestoring = true;
+  for (const [index, host] of HOSTS.entries()) {
+    if (oracle.placements[host] !== null) oracle.placements[host].removedAtUs = -Infinity;
+    oracle.placements[host] = index < 3 ? { directory: 'restored', role: 'voter', backup: bytes } : null;
+    await sleep(oracle.draw(1_500));
+  }
+  await retry(() => expect(HOSTS.every(isRestoredOrEmpty), 'a member of the old cluster still runs'));
+  await retry(() => audit(acknowledged));
+  polder.reached('a backup is restored');
+}
+
 await waitUntilFormed();
 // The alarm of a diverged member stops the writes that an audit needs.
 if (oracle.divergedHost === null) {
-  for (; !oracle.isHealed; await sleep(RETRY_MS)) {
-    if (!oracle.isChangeWanted) continue;
-    const spare = HOSTS.find((host) => oracle.placements[host] === null);
-    await (spare === undefined ? remove(oracle.pick(HOSTS)) : add(spare));
-    oracle.isChangeWanted = false;
-  }
-  await retry(audit);
+  const [backup] = await Promise.all([
+    config.restoresBackup ? takeBackup() : null,
+    config.hasAuth ? checkAccessControl() : null,
+    changeMembersOnRequest(),
+  ]);
+  await retry(() => audit(oracle.acknowledged));
+  if (backup !== null) await restore(backup);
 }
 oracle.auditProblem = null;

@@ -3,9 +3,11 @@
  * It lives outside the simulator, and the programs reach it through `current-oracle.ts`.
  */
 import { randomAt, scaleRandom } from '@polder/core';
+import { GuaranteeChecker } from '@polder/core/simulation/internal';
 import { applyFault, describeFault, Violation } from '@polder/core/simulator';
 
 const PROGRAMMING_ERROR = /AssertionError|TypeError|RangeError|ReferenceError|internal error/;
+const REFUSAL = /^(Unauthenticated|PermissionDenied|Misused|InvalidArgument)$/;
 const RANDOM_STREAM = 77;
 
 export class Oracle {
@@ -13,6 +15,9 @@ export class Oracle {
   auditProblem = 'the audit has not run';
   /** Called with each line of each member's log. */
   onLog = (_name, _entry) => {};
+  /** Every renewal of a lease, with the member that made it. */
+  renewals = [];
+  #guarantees = new Map();
   #problem = null;
   #drawCount = 0;
   /** Faults and functions that are due at a time of the fault phase. */
@@ -48,6 +53,20 @@ export class Oracle {
 
   fail(rule, sentence) {
     this.#problem ??= { rule, sentence };
+  }
+
+  /** Returns the checker that the members of a cluster share. */
+  guaranteesOf(cluster) {
+    if (!this.#guarantees.has(cluster))
+      this.#guarantees.set(cluster, new GuaranteeChecker(this.config.consensus, this.fail.bind(this)));
+    return this.#guarantees.get(cluster);
+  }
+
+  /** Called with each error that a client with valid requests gets. */
+  onError(operation, error) {
+    if (error.code === undefined || error.name === 'AssertionError')
+      this.fail('Errors have codes', `${operation}: ${error.stack}`);
+    if (REFUSAL.test(error.code)) this.fail('Valid requests are accepted', `${operation}: ${error.message}`);
   }
 
   /** Prints a line if `POLDER_PRINT` is set. */

@@ -21,14 +21,17 @@ import {
   swarm,
 } from '@polder/testing';
 import { HOSTS, SERVICE_COUNT } from './hosts.ts';
-import { beginIncident, strikeSnapshot } from './incidents.ts';
+import { beginIncident, chooseIncident, strikeSnapshot } from './incidents.ts';
 import { beginPattern, beginRandomCuts, LINKED_MEMBERS, LinkOracle, SWEEP } from './link-oracle.ts';
 import { Oracle } from './oracle.ts';
 import { ProgressOracle } from './progress-oracle.ts';
-import { RECIPES, StoreOracle } from './store-oracle.ts';
+import { drawFeatures, RECIPES } from './store-config.ts';
+import { StoreOracle } from './store-oracle.ts';
 
 const RARE_RECIPES = ['transfer', 'compact', 'changeMembers'];
 const LIST_CHORES = ['snapshot', 'backup', 'transfer'];
+/** Each round of random faults may heal links and resume processes, so a lasting fault needs a run without any. */
+const WITHOUT_ROUNDS = { timeScaleUs: seconds(3_600) };
 const PROCESS_FAULTS = [
   crash(),
   blackout(),
@@ -65,7 +68,7 @@ function withOracle(replicas, create, options) {
 /** Like `withOracle`, and the members must settle after the faults. */
 function withAudit(replicas, create, options) {
   return withOracle(replicas, create, options).eventually('every member votes, serves and holds the same data', {
-    withinUs: seconds(45),
+    withinUs: seconds(60),
   });
 }
 
@@ -100,7 +103,10 @@ const cluster = await program(locate('service-program.ts'), {
 });
 
 function chooseStoreOperation({ draw, fresh, known }) {
-  const { recipes } = findOracle().config;
+  const { config, faultPhaseUs, nowUs } = findOracle();
+  const { recipes, isBusy } = config;
+  const remainingMs = Math.max(0, Math.ceil((faultPhaseUs - nowUs) / 1_000));
+  if (!isBusy && draw(3) === 0) return { f: 'idle', key: '', value: Math.min(draw(8_000), remainingMs) };
   const recipe = recipes.length > 0 && draw(2) === 0 ? recipes[draw(recipes.length)] : null;
   if (recipe !== null && (!RARE_RECIPES.includes(recipe) || draw(3) === 0))
     return { f: recipe, key: '', value: fresh() };
@@ -113,29 +119,45 @@ function chooseStoreOperation({ draw, fresh, known }) {
   return { f: 'write', key, value: fresh() };
 }
 
-function storeScenario(name, { faultPhaseUs, thinkUs, bug, onFormed = () => {} }) {
+function storeScenario(name, { bug, configure = () => {}, onFormed = () => {}, ...options }) {
+  const faultPhaseUs = seconds(12);
   const create = (simulation) => {
-    const created = new StoreOracle(simulation, { faultPhaseUs, bug });
+    const created = new StoreOracle(simulation, {
+      faultPhaseUs,
+      bug,
+      configure: (configured) => {
+        Object.assign(configured.config, drawFeatures(configured));
+        configure(configured);
+      },
+    });
     const poll = () => (created.isFormed ? onFormed(created) : created.after(100_000, poll));
     poll();
     return created;
   };
-  return withAudit(cluster, create, { name, clients: 4, thinkUs, faultPhaseUs })
-    .workload({ ...directWorkload(name, 'cas-register', chooseStoreOperation), unrecorded: new Set(RECIPES) })
+  return withAudit(cluster, create, { name, clients: 8, thinkUs: seconds(0.04), faultPhaseUs, ...options })
+    .workload({
+      ...directWorkload(name, 'cas-register', chooseStoreOperation),
+      unrecorded: new Set([...RECIPES, 'idle']),
+    })
     .check(linearizable());
 }
 
 const atCluster = (source, weight = source.weight) => ({ ...aimAt('cluster', source), weight });
+const toleratesDamage = ({ config }) => config.minVoters >= 3;
+const onlyIf = (isAllowed, source) => ({
+  ...source,
+  plan: (context, draw) => (isAllowed(findOracle()) ? source.plan(context, draw) : []),
+});
 
 export function createRandomFaults(bug) {
   const atMembers = [...PROCESS_FAULTS, partition(), clock.drift(500), clock.jump(3_000), disk.slow(), disk.stall()];
   const damage = [
-    atCluster(disk.lost(), 4),
+    onlyIf(toleratesDamage, atCluster(disk.lost(), 4)),
     atCluster(disk.full(), 2),
     atCluster(disk.error(), 2),
-    atCluster(disk.rot()),
+    onlyIf(toleratesDamage, atCluster(disk.rot())),
   ];
-  return storeScenario('random-faults', { faultPhaseUs: seconds(12), thinkUs: seconds(0.8), bug })
+  return storeScenario('random-faults', { bug })
     .faults(
       swarm(
         ...atMembers.map((source) => atCluster(source)),
@@ -150,13 +172,7 @@ export function createRandomFaults(bug) {
 }
 
 export function createAimedFaults(bug) {
-  return storeScenario('aimed-faults', {
-    faultPhaseUs: seconds(10),
-    thinkUs: seconds(1.2),
-    bug,
-    onFormed: beginIncident,
-  })
-    .faults(swarm(atCluster(disk.slow()), atCluster(clock.drift(500))))
+  return storeScenario('aimed-faults', { bug, configure: chooseIncident, onFormed: beginIncident, ...WITHOUT_ROUNDS })
     .sometimes('a member sets its files aside', hasOccurred('SetAside'))
     .sometimes('a member is removed', hasOccurred('a member is removed'));
 }
@@ -175,10 +191,7 @@ export function createDivergedMember(bug) {
     return created;
   };
   // The first comparison must not precede the wrong put.
-  const afterPut = (source) => ({
-    ...source,
-    plan: (context, draw) => (findOracle().isFormed ? source.plan(context, draw) : []),
-  });
+  const afterPut = (source) => onlyIf(({ isFormed }) => isFormed, source);
   return withAudit(cluster, create, { name: 'diverged-member', faultPhaseUs, timeScaleUs: seconds(2) })
     .faults(...[crash(), pause(), partition()].map((source) => afterPut(atCluster(source))))
     .sometimes('the alarm is raised', hasOccurred('CorruptCluster'));
@@ -190,8 +203,6 @@ export const divergedMember = createDivergedMember();
 
 // ── progress while a condition lasts ────────────────────────────────────────────────────────────────────────────────
 
-/** Each round of random faults may heal links and resume processes, so a lasting fault needs a run without any. */
-const WITHOUT_ROUNDS = { timeScaleUs: seconds(3_600) };
 const CONDITION_US = seconds(120);
 const recipeServices = await program(locate('recipes-program.ts'), {
   members: SERVICE_COUNT,
@@ -262,6 +273,7 @@ function createEmbeddedOracle(simulation) {
     leaseReads: created.draw(4) === 0,
     snapshots: { everyEntries: 3 + created.draw(10), keepEntries: created.draw(3) },
   };
+  created.config.survivor = created.config.consensus === 'raft' && created.draw(4) === 0 ? 1 + created.draw(3) : null;
   created.note(JSON.stringify(created.config));
   let strikeCount = 0;
   created.onLog = (member, { msg }) => {
@@ -272,8 +284,11 @@ function createEmbeddedOracle(simulation) {
 }
 
 function findDisagreement() {
-  const states = Object.values(findOracle().readStates).map((read) => read());
-  return states.every((state) => state && state === states[0]) ? null : `the states are ${states.join(' and ')}`;
+  const current = findOracle();
+  const states = Object.values(current.readStates).map((read) => read());
+  if (!states.every((state) => state && state === states[0])) return `the states are ${states.join(' and ')}`;
+  current.isRecovering = current.config.survivor !== null && !current.hasRecovered;
+  return current.isRecovering ? 'the survivor has not recovered' : null;
 }
 
 function chooseListOperation({ draw, fresh }) {

@@ -3,8 +3,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, key, put } from '@polder/client';
 import { oracle } from './current-oracle.ts';
 import { CLIENT_PORT, HOSTS } from './hosts.ts';
-import { request } from './member-requests.ts';
-import { notAppliedError, serveOperations } from './operation-server.ts';
+import { request, toCredentials } from './member-requests.ts';
+import { notAppliedError, oneAtATime, serveOperations } from './operation-server.ts';
+import { completeKeyedJob, createKeyedJob, createWebSession } from './ordered-recipes.ts';
 
 const LIMIT = { timeout: 3_000 };
 const STRONG = { level: 'strong', ...LIMIT };
@@ -15,8 +16,10 @@ const machine = Number(process.env.MEMBER);
 const isRunning = oracle.trackProcess(machine);
 const { acknowledged, notApplied, config } = oracle;
 const endpoints = HOSTS.map((host) => `${host}:${CLIENT_PORT}`);
+const options = { requireLeader: false, ...(config.hasAuth && { user: toCredentials('app') }) };
+while (config.hasAuth && !oracle.isFormed) await sleep(50);
 let store = null;
-while (store === null) store = await connect(endpoints, { requireLeader: false }).catch(() => sleep(200, null));
+while (store === null) store = await connect(endpoints, options).catch(() => sleep(200, null));
 
 const toNumber = ({ entry }) => (entry ? Number(entry.text) : null);
 const pickHost = (number) => oracle.placedHosts[number % oracle.placedHosts.length];
@@ -50,19 +53,13 @@ async function putChecked(name, text) {
   const floor = oracle.revision + 1;
   const { revision } = await store.put(name, text, LIMIT);
   oracle.onRevision(floor, revision, 'put');
-  oracle.onChange(revision, name, text.trim());
+  oracle.onChange(revision, name, text);
 }
 
 const storeRecipes = {
   async unique({ value }) {
     const name = `unique/${value}`;
-    try {
-      await putChecked(name, String(value).padEnd(value % 5 === 0 ? config.largeValueBytes : 0));
-      acknowledged.keys.add(name);
-    } catch (error) {
-      if (error.outcome === 'notApplied') notApplied.keys.add(name);
-      throw error;
-    }
+    await oracle.trackWrite(name, putChecked(name, String(value).padEnd(value % 5 === 0 ? config.largeValueBytes : 0)));
   },
   async once({ value }) {
     const append = async (t) => t.put('list', JSON.stringify([...((await t.get('list'))?.json() ?? []), value]));
@@ -87,7 +84,7 @@ const storeRecipes = {
   },
   async expiringLease({ value }) {
     const name = `leased/${value}`;
-    oracle.earliestExpiryUs.set(name, oracle.nowUs + 1_000 * LEASE_TTL_MS);
+    oracle.onLeasePromised(name, oracle.nowUs + 1_000 * LEASE_TTL_MS);
     const lease = await store.lease({ ttl: LEASE_TTL_MS, keepAlive: false });
     await store.put(name, '', { lease, ...LIMIT });
   },
@@ -101,6 +98,7 @@ const storeRecipes = {
     }, 6_000);
     await store.put(name, '', { lease, ...LIMIT });
   },
+  keyedJob: createKeyedJob(store),
   async job({ value }) {
     await store.queue('jobs').add(value, LIMIT);
     acknowledged.jobs.add(value);
@@ -108,9 +106,10 @@ const storeRecipes = {
 };
 
 /** A causal session of this process, which writes increasing numbers to a key of its own. */
-const causal = { session: store.registers.session(), key: `own/${machine}/${oracle.nowUs}`, floor: 0, isBusy: false };
+const causal = { session: store.registers.session(), key: `own/${machine}/${oracle.nowUs}`, floor: 0 };
 
 const registerRecipes = {
+  webSession: createWebSession(store),
   async copies({ value }) {
     await store.registers.write(`copies/${value}`, '', { level: value % 2 ? 'eventual' : 'causal', ...MAJORITY });
     acknowledged.registers.add(`copies/${value}`);
@@ -124,23 +123,17 @@ const registerRecipes = {
     await store.registers.write(`weak/${value % 2}`, String(value), { level: 'weak', ...LIMIT });
     await store.registers.read(`weak/${value % 2}`, { level: 'weak', ...LIMIT });
   },
-  async causal({ value }) {
-    if (causal.isBusy) throw notAppliedError('Busy');
-    causal.isBusy = true;
-    try {
-      const found = toNumber(await causal.session.read(causal.key, LIMIT)) ?? 0;
-      if (found < causal.floor)
-        oracle.fail('Read your writes', `a session wrote ${causal.floor}, and then read ${found}`);
-      await causal.session.write(causal.key, String(value), MAJORITY).catch((error) => {
-        // This write may still arrive after later ones, so the session moves on to another key.
-        Object.assign(causal, { key: `${causal.key}+`, floor: 0 });
-        throw error;
-      });
-      causal.floor = value;
-    } finally {
-      causal.isBusy = false;
-    }
-  },
+  causal: oneAtATime(async ({ value }) => {
+    const found = toNumber(await causal.session.read(causal.key, LIMIT)) ?? 0;
+    if (found < causal.floor)
+      oracle.fail('Read your writes', `a session wrote ${causal.floor}, and then read ${found}`);
+    await causal.session.write(causal.key, String(value), MAJORITY).catch((error) => {
+      // This write may still arrive after later ones, so the session moves on to another key.
+      Object.assign(causal, { key: `${causal.key}+`, floor: 0 });
+      throw error;
+    });
+    causal.floor = value;
+  }),
   async sibling({ value }) {
     const merge = (siblings) => JSON.stringify([...new Set([...siblings.flatMap((each) => each.json()), value])]);
     await store.registers.update('siblings/set', merge, MAJORITY);
@@ -149,6 +142,7 @@ const registerRecipes = {
 };
 
 const administration = {
+  idle: ({ value }) => sleep(value),
   async transfer({ value }) {
     await request(pickHost(value), '/polder/members', { request: { type: 'transfer', to: 0 }, timeoutMs: 3_000 });
   },
@@ -170,14 +164,14 @@ async function watchAll(from) {
       oracle.fail('Gapless watch', `revision ${change.revision} came instead of ${expected}`);
     if (change.isLast) expected = change.revision + 1;
     oracle.watchPositions[machine] = expected;
-    oracle.onChange(change.revision, change.key, change.type === 'put' ? change.entry.text.trim() : null);
+    oracle.onChange(change.revision, change.key, change.type === 'put' ? change.entry.bytes : null);
   }
 }
 
 async function keepWatching() {
   for (let revision = 1; ; ) {
     await watchAll(revision + 1).catch((error) => {
-      if (error.code !== 'Compacted')
+      if (error.code !== 'Compacted' && !(error.code === 'Reset' && oracle.isRestoring))
         oracle.fail('Gapless watch', `a watch ended with ${error.code}: ${error.message}`);
     });
     for (revision = null; revision === null; )
@@ -194,5 +188,8 @@ async function completeJob(job) {
 
 serveOperations({ ...linearizableOperations, ...storeRecipes, ...registerRecipes, ...administration });
 if (oracle.divergedHost === null) void keepWatching();
-if (config.recipes.includes('job'))
-  await store.queue('jobs').work(completeJob, { ttl: 3_000, concurrency: 2, attempts: 1_000, retry: () => 200 });
+const WORKER = { ttl: 3_000, concurrency: 2, attempts: 1_000, retry: () => 200 };
+await Promise.all([
+  config.recipes.includes('job') && store.queue('jobs').work(completeJob, WORKER),
+  config.recipes.includes('keyedJob') && store.queue('keyed').work((job) => completeKeyedJob(store, job), WORKER),
+]);

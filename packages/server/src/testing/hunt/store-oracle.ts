@@ -1,21 +1,17 @@
 /** What the services of the store's scenarios were told, and the rules that their observations must obey. */
 import { HOSTS, SERVICE_COUNT } from './hosts.ts';
 import { Oracle } from './oracle.ts';
+import { drawBasicConfig } from './store-config.ts';
 
-/** The operations that no history checker judges. Each seed uses a random half of them. */
-export const RECIPES = [
-  ...['unique', 'once', 'lock', 'expiringLease', 'heldLease', 'job'],
-  ...['copies', 'eventual', 'weak', 'causal', 'sibling'],
-  ...['transfer', 'compact', 'changeMembers'],
-];
 /** Clocks may drift by 500 ppm. */
 const LEASE_TOLERANCE_US = 5_000;
 
 export class StoreOracle extends Oracle {
   /** What the operator has told each host to run, or null. */
-  placements = { m1: { directory: 'first' }, m2: { directory: 'first' }, m3: { directory: 'first' }, m4: null };
-  /** The latest member of each host. It may have crashed. */
+  placements = {};
+  /** The latest member of each host, and its `Host`. It may have crashed. */
   members = {};
+  hosts = {};
   /** Damage that a host does to its own files: before its next start, or while it runs. */
   damageAtStart = {};
   deleteWhileRunning = {};
@@ -25,18 +21,36 @@ export class StoreOracle extends Oracle {
   /** The member that executes one put wrongly, if any. */
   divergedHost = null;
   isFormed = false;
+  isRestoring = false;
 
-  /** The highest revision that any response has carried. */
+  /** The highest revision that any response or event has carried. */
   revision = 0;
-  acknowledged = { keys: new Set(), listItems: [], jobs: new Set(), registers: new Set(), siblings: new Set() };
+  acknowledged = {
+    keys: new Set(),
+    listItems: [],
+    jobs: new Set(),
+    keyedJobs: new Map(),
+    registers: new Set(),
+    siblings: new Set(),
+  };
   notApplied = { keys: new Set(), listItems: [] };
-  /** The first revision that each service's watch has not delivered. */
+  /** The first revision that the watch of each service and host has not delivered. */
   watchPositions = {};
-  /** For each key on a lease without keep-alives: the time before which it must not expire. */
-  earliestExpiryUs = new Map();
   /** For each key on a lease with keep-alives: its lease and the process that holds it. */
   heldLeases = new Map();
+  /** The calls of the members' local clients. */
+  pendingCalls = new Set();
+  servedCalls = [];
+  /** The lease that the local clients renew, and the next operation of their session. */
+  sharedLease = null;
+  sessionStep = null;
+  /** The users of web sessions that have no request under way. */
+  idleUsers = [];
 
+  #keyCount = 0;
+  #promisedUntilUs = new Map();
+  #endedAtUs = new Map();
+  #writeByRevision = new Map();
   #idByDirectory = new Map();
   #changes = new Map();
   #revisionByWrite = new Map();
@@ -46,17 +60,10 @@ export class StoreOracle extends Oracle {
 
   constructor(simulation, options) {
     super(simulation, options);
-    const hasSmallLog = this.draw(4) > 0;
-    this.config = {
-      hasStoreOnDisk: this.draw(2) === 0,
-      consensus: this.draw(5) === 0 ? 'paxos' : 'raft',
-      leaseReads: this.draw(4) === 0,
-      largeValueBytes: this.pick([0, 2_000, 70_000]),
-      sizes: hasSmallLog
-        ? { snapshotEntries: 10 + this.draw(40), trailingEntries: this.draw(10), segmentBytes: 8_192 << this.draw(3) }
-        : {},
-      recipes: RECIPES.filter(() => this.draw(2) === 0),
-    };
+    this.config = drawBasicConfig(this);
+    options.configure?.(this);
+    for (const [index, name] of HOSTS.entries())
+      this.placements[name] = index < this.config.founderCount ? { directory: 'first', role: 'voter' } : null;
     this.note(JSON.stringify(this.config));
   }
 
@@ -74,6 +81,22 @@ export class StoreOracle extends Oracle {
     const member = this.simulation.member(machine);
     const { epoch } = member.world;
     return () => member.alive && member.world.epoch === epoch;
+  }
+
+  newKey(prefix) {
+    return `${prefix}/n${++this.#keyCount}`;
+  }
+
+  /** Records the outcome of the only write to a key, for the audit. */
+  async trackWrite(key, write) {
+    try {
+      const result = await write;
+      this.acknowledged.keys.add(key);
+      return result;
+    } catch (error) {
+      if (error.outcome === 'notApplied') this.notApplied.keys.add(key);
+      throw error;
+    }
   }
 
   onMemberId(id, directory) {
@@ -104,24 +127,26 @@ export class StoreOracle extends Oracle {
     this.#lockHolders.delete(lock);
   }
 
-  /** Called with each change that a response or a watch reports. `value` is null for a deletion. */
-  onChange(revision, key, value) {
+  /** Called with each change that a response or a watch reports. `content` is null for a deletion. */
+  onChange(revision, key, content) {
+    const value = content === null ? null : Buffer.from(content).toString().trim();
     const place = `${key} at revision ${revision}`;
     if (this.#changes.has(place) && this.#changes.get(place) !== value)
       this.fail('One history', `${place} was both ${this.#changes.get(place)} and ${value}`);
     this.#changes.set(place, value);
-    if (value === null) this.#onDeleted(key);
+    this.revision = Math.max(this.revision, revision);
+    if (value === null) this.onLeaseEnded(key);
     else if (key === 'fenced') this.#onFencedWrite(revision, Number(value));
     else if (/^(k\d|unique\/)/.test(key)) this.#onUniqueWrite(revision, `${key}=${value}`);
   }
 
   #onUniqueWrite(revision, write) {
-    for (const [other, otherRevision] of this.#revisionByWrite) {
-      if (other === write && otherRevision !== revision)
-        this.fail('At most once', `${write} has the revisions ${otherRevision} and ${revision}`);
-      if (other !== write && otherRevision === revision)
-        this.fail('One history', `revision ${revision} wrote both ${other} and ${write}`);
-    }
+    const otherRevision = this.#revisionByWrite.get(write) ?? revision;
+    if (otherRevision !== revision)
+      this.fail('At most once', `${write} has the revisions ${otherRevision} and ${revision}`);
+    const other = this.#writeByRevision.get(revision) ?? write;
+    if (other !== write) this.fail('One history', `revision ${revision} wrote both ${other} and ${write}`);
+    this.#writeByRevision.set(revision, write);
     this.#revisionByWrite.set(write, revision);
   }
 
@@ -131,9 +156,20 @@ export class StoreOracle extends Oracle {
     this.#fencedWrites.push({ revision, token });
   }
 
-  #onDeleted(key) {
-    const earlyUs = (this.earliestExpiryUs.get(key) ?? 0) - this.nowUs;
+  /** Called when a grant or a renewal promises that a key's lease lasts until this time. */
+  onLeasePromised(key, untilUs) {
+    this.#promisedUntilUs.set(key, Math.max(untilUs, this.#promisedUntilUs.get(key) ?? 0));
+    this.#checkExpiry(key);
+  }
+
+  #checkExpiry(key) {
+    const earlyUs = this.#promisedUntilUs.get(key) - this.#endedAtUs.get(key);
     if (earlyUs > LEASE_TOLERANCE_US) this.fail('Lease', `${key} expired ${earlyUs} µs early`);
+  }
+
+  onLeaseEnded(key) {
+    if (!this.#endedAtUs.has(key)) this.#endedAtUs.set(key, this.nowUs);
+    this.#checkExpiry(key);
     const holder = this.heldLeases.get(key);
     if (holder?.isRunning() && !holder.lease.lost.aborted)
       this.fail('Lease', `${key} expired while its holder relied on it`);

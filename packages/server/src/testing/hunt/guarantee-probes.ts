@@ -1,0 +1,73 @@
+/** Lets the oracle's `GuaranteeChecker` see the members of this process. The probes change no behaviour. */
+import { Driver, PROTOCOLS } from '@polder/core';
+import { Lessor } from '@polder/core/kv';
+import { PAXOS, RAFT } from '@polder/core/simulation/internal';
+import { Host } from '../../host/host.ts';
+import { Requests } from '../../host/requests.ts';
+import { LeaseKeeper } from '../../store/lease/lease-keeper.ts';
+import { oracle } from './current-oracle.ts';
+
+/** The latest member of this process: its data directory, its id, its driver, and its host once it has started. */
+export const probed = {};
+
+/** Replaces a method. `around` gets a function that calls the original, and then the arguments. */
+export function wrapMethod(target, name, around) {
+  const original = target[name];
+  target[name] = function (...args) {
+    return around.call(this, () => original.apply(this, args), ...args);
+  };
+}
+
+/** `machine` is this process's number in the simulation. */
+export function installProbes(machine) {
+  wrapMethod(Host, 'start', async (start, { dataDirectory, cluster }) => {
+    Object.assign(probed, { dataDirectory, guarantees: oracle.guaranteesOf(cluster) });
+    probed.host = await start();
+    return probed.host;
+  });
+  probeReplicas(PROTOCOLS.raft, RAFT, machine);
+  probeReplicas(PROTOCOLS.paxos, PAXOS, machine);
+  probeReads();
+  probeRenewals();
+}
+
+function probeReplicas(protocol, { codec, newReplica }, machine) {
+  protocol.newDriver = (common, options) => {
+    const location = { disk: oracle.simulation.member(machine).world.files, prefix: `${probed.dataDirectory}/` };
+    const createReplica = (outbox) =>
+      probed.guarantees.observe(common.member, location, outbox, (checked) => newReplica(options, checked));
+    probed.id = common.member;
+    probed.driver = new Driver({ ...common, codec, createReplica });
+    return probed.driver;
+  };
+}
+
+function probeReads() {
+  wrapMethod(Requests.prototype, 'readLinearizably', async (read) => {
+    const { guarantees, id } = probed;
+    const began = guarantees.position;
+    const outcome = await read();
+    guarantees.checkRead(id, began, outcome.index);
+    return outcome;
+  });
+}
+
+function probeRenewals() {
+  wrapMethod(Lessor.prototype, 'renew', (renew, _, lease) => {
+    const isRenewed = renew();
+    if (isRenewed) oracle.renewals.push({ lease, member: probed.id, status: probed.driver.status() });
+    return isRenewed;
+  });
+  wrapMethod(LeaseKeeper.prototype, 'keepAlive', async (keepAlive, id) => {
+    const { guarantees } = probed;
+    const arrived = guarantees.position;
+    const earlierCount = oracle.renewals.length;
+    const seconds = await keepAlive();
+    if (seconds === 0) return seconds;
+    const renewals = oracle.renewals.slice(earlierCount).filter(({ lease }) => lease === id);
+    const [newest] = renewals.toSorted((a, b) => b.status.term - a.status.term);
+    if (newest === undefined) oracle.fail('Lease Renewal', `no member renewed lease ${id} after its request arrived`);
+    else guarantees.checkRenewal(newest.member, arrived, newest.status);
+    return seconds;
+  });
+}

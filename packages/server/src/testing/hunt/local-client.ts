@@ -1,0 +1,168 @@
+/**
+ * A client in each member's own process. Unlike a service it never moves to another member, so it asks deposed leaders,
+ * lagging followers and members that start or stop. Its calls also cost far less to simulate.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { oracle } from './current-oracle.ts';
+import { probed } from './guarantee-probes.ts';
+import { REGULAR_CALLS } from './outages.ts';
+
+const LEASE_TTL_SECONDS = 3;
+const LEASE_USE_US = 5_000_000;
+const UNKNOWN_LEASE = 1n;
+const WEIGHTS = { put: 3, read: 5, readLocally: 3, keepAlive: 5, holdLease: 1, putInSession: 3 };
+const CALLS = Object.entries(WEIGHTS).flatMap(([call, weight]) => Array(weight).fill(call));
+
+export class LocalClient {
+  #name;
+  #member;
+  #host = probed.host;
+  #isRunning;
+  #roundCount = 0;
+  /** What was committed before this member started. */
+  #startRevision;
+
+  constructor(name, member, startRevision) {
+    this.#name = name;
+    this.#member = member;
+    this.#startRevision = startRevision;
+    this.#isRunning = oracle.trackProcess(oracle.numberOf(name));
+  }
+
+  async run() {
+    void this.#keepWatching();
+    const maxGapMs = oracle.config.isBusy ? 150 : 600;
+    for (; oracle.members[this.#name] === this.#member && !oracle.isHealed; await sleep(oracle.draw(maxGapMs))) {
+      void this.#call(REGULAR_CALLS[this.#roundCount++ % REGULAR_CALLS.length], {});
+      for (let count = oracle.draw(3); count > 0; count--)
+        void this.#call(oracle.pick(CALLS), oracle.draw(3) > 0 ? {} : drawTightLimit());
+    }
+  }
+
+  async #call(kind, limit) {
+    const call = { host: this.#name, kind, startedUs: oracle.nowUs, isRunning: this.#isRunning };
+    oracle.pendingCalls.add(call);
+    try {
+      await this[kind](limit);
+      oracle.servedCalls.push(call);
+      polder.reached('local calls');
+    } catch (error) {
+      oracle.onError(`${kind} at ${this.#name}`, error);
+    }
+    oracle.pendingCalls.delete(call);
+  }
+
+  async put(limit) {
+    const key = oracle.newKey('unique');
+    const floor = oracle.revision + 1;
+    const { quotaBytes } = oracle.config.memberOptions;
+    const isOverQuota = this.#host.catchUp.isDone && this.#host.machine.sizeBytes() >= quotaBytes;
+    const value = Buffer.from(key);
+    const result = this.#member.put(key, value, limit);
+    // The caller may reuse its buffer at once.
+    value.fill('x');
+    const { revision } = await oracle.trackWrite(key, result);
+    if (isOverQuota) oracle.fail('Quota', `${this.#name} accepted a put beyond its quota`);
+    oracle.onRevision(floor, revision, `a put at ${this.#name}`);
+    oracle.onChange(revision, key, key);
+  }
+
+  async read(limit) {
+    const floor = oracle.revision;
+    const range = { type: 'range', key: 'k', rangeEnd: 'l' };
+    const result = await (oracle.draw(8) === 0
+      ? this.#member.txn({ success: [range] }, limit)
+      : this.#member.range({ prefix: 'k' }, limit));
+    oracle.onRevision(floor, result.revision, `a read at ${this.#name}`);
+    for (const { modRevision, key, value } of result.kvs ?? result.responses[0].kvs)
+      oracle.onChange(modRevision, Buffer.from(key).toString(), value);
+  }
+
+  async readLocally(limit) {
+    const { revision } = await this.#member.range({ prefix: 'k' }, { local: true, ...limit });
+    // Only a member that has waited in vain for a leader may serve the state with which it started.
+    if (!this.#host.catchUp.isLeaderOverdue)
+      oracle.onRevision(this.#startRevision, revision, `a local read at ${this.#name}`);
+  }
+
+  /** All members renew one lease for a while, and then leave it to expire. */
+  async keepAlive(limit) {
+    if (!(oracle.nowUs < oracle.sharedLease?.untilUs)) await this.#grantSharedLease(limit);
+    const { id, key } = oracle.sharedLease;
+    const startedUs = oracle.nowUs;
+    const leases = oracle.draw(8) === 0 ? [id, UNKNOWN_LEASE] : [id];
+    const [seconds] = await Promise.all(leases.map((lease) => this.#member.keepAlive(lease, limit)));
+    if (seconds > 0) oracle.onLeasePromised(key, startedUs + seconds * 1_000_000);
+    else oracle.onLeaseEnded(key);
+  }
+
+  async #grantSharedLease(limit) {
+    const key = oracle.newKey('leased');
+    const id = BigInt(2 + oracle.draw(2 ** 30));
+    oracle.onLeasePromised(key, oracle.nowUs + LEASE_TTL_SECONDS * 1_000_000);
+    await this.#member.propose({ type: 'leaseGrant', id, ttlSeconds: LEASE_TTL_SECONDS }, limit);
+    await this.#member.put(key, '', { lease: id, ...limit });
+    oracle.sharedLease = { id, key, untilUs: oracle.nowUs + LEASE_USE_US };
+  }
+
+  async holdLease(limit) {
+    const key = oracle.newKey('leased');
+    const lease = await this.#member.grantLease({ ttlSeconds: 2 }, limit);
+    oracle.heldLeases.set(key, { lease, isRunning: this.#isRunning });
+    try {
+      await this.#member.put(key, '', { lease, ...limit });
+      await sleep(oracle.draw(4_000));
+    } finally {
+      oracle.heldLeases.delete(key);
+      await lease.close();
+    }
+  }
+
+  /** One session wanders between the members. Each of its operations is repeated, as if the response had been lost. */
+  async putInSession(tightLimit) {
+    const limit = { timeoutMs: 500, ...tightLimit };
+    const step = oracle.sessionStep;
+    const session = await this.#member.session(step?.token, limit);
+    if (step !== null) {
+      const { key, version } = step;
+      const put = [{ type: 'put', key, value: key }];
+      const compare = [{ key, target: 'version', result: 'equal', version }];
+      const { revision, succeeded } = await session.txn({ compare, success: put, failure: put }, limit);
+      if (succeeded !== (version === 0)) oracle.fail('At most once', `a session reported the wrong branch for ${key}`);
+      oracle.acknowledged.keys.add(key);
+      oracle.onChange(revision, key, key);
+    }
+    if (oracle.sessionStep === step && (step === null || oracle.draw(2) === 0))
+      oracle.sessionStep = { token: session.token, key: oracle.newKey('unique'), version: oracle.draw(2) };
+  }
+
+  async #keepWatching() {
+    for (let from = 0; oracle.members[this.#name] === this.#member; await sleep(100))
+      await this.#watch(from).catch((error) => {
+        oracle.onError(`a watch at ${this.#name}`, error);
+        from = error.fromRevision ?? 0;
+      });
+  }
+
+  /** With a `from` of 0, the watch begins at the next revision. */
+  async #watch(from) {
+    let expected = from === 0 ? null : from;
+    for await (const { revision, isLast, type, key, kv } of this.#member.watch(
+      { prefix: '' },
+      { fromRevision: from },
+    )) {
+      expected ??= revision;
+      if (revision !== expected)
+        oracle.fail('Gapless watch', `at ${this.#name}, revision ${revision} came instead of ${expected}`);
+      if (isLast) expected++;
+      oracle.watchPositions[this.#name] = expected;
+      oracle.onChange(revision, Buffer.from(key).toString(), type === 'put' ? kv.value : null);
+    }
+  }
+}
+
+/** Returns a limit that often ends a call while it is under way. */
+function drawTightLimit() {
+  const timeoutMs = 1 + (oracle.draw(1_000) >> oracle.draw(12));
+  return oracle.draw(2) === 0 ? { timeoutMs } : { signal: AbortSignal.timeout(timeoutMs) };
+}
