@@ -27,8 +27,8 @@ export const BUGS = {
     FileDisk.prototype.submit = function (token, operation) {
       if (operation.type !== 'sync' || !operation.file.endsWith('.wal')) return submit.call(this, token, operation);
       // The token completes with the write. The sync follows at once, under a token that nobody awaits.
-      submit.call(this, token, { type: 'append', file: operation.file, bytes: new Uint8Array(0) });
-      queueMicrotask(() => submit.call(this, -token, operation));
+      submit.call(this, token, { type: 'size', file: operation.file });
+      submit.call(this, -token, operation);
     };
     const { onComplete } = FileDisk.prototype;
     FileDisk.prototype.onComplete = function (deliver) {

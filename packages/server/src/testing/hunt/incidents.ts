@@ -39,6 +39,7 @@ export function beginIncident(oracle) {
   if (oracle.draw(2) === 0)
     for (const host of HOSTS)
       oracle.after(0, { type: 'diskSlow', member: oracle.numberOf(host), times: oracle.drawDelayUs(100, 6) });
+  if (oracle.draw(2) === 0) oracle.after(oracle.draw(8_000_000), () => pauseLeader(oracle));
   const victim = oracle.pick(HOSTS.slice(0, 3));
   const startUs = 1_200_000 + oracle.draw(1_500_000);
   for (const kind of incident) {
@@ -51,6 +52,21 @@ export function beginIncident(oracle) {
     const odds = FREQUENT_STEP.test(msg) ? 4 * oneIn : STEP.test(msg) ? oneIn : 0;
     if (odds > 0 && oracle.draw(odds) === 0 && strikeCount++ < MAX_STRIKES) strike(oracle, host, victim);
   };
+}
+
+/** Returns the first host's number if there is no leader. */
+function findLeader(oracle) {
+  const all = HOSTS.map((name) => oracle.numberOf(name));
+  return all.find((id) => oracle.simulation.member(id).status()?.leads) ?? all[0];
+}
+
+/** The pause outlasts an election, so the leader wakes up deposed. Its links return a little later. */
+function pauseLeader(oracle) {
+  const member = findLeader(oracle);
+  oracle.after(0, { type: 'pause', member });
+  oracle.after(0, isolate(oracle, member));
+  oracle.after(2_500_000, { type: 'resume', member });
+  oracle.after(2_800_000, { type: 'heal' });
 }
 
 function planDamage(oracle, kind, victim, startUs) {
@@ -79,8 +95,7 @@ function planDamage(oracle, kind, victim, startUs) {
 /** Hits the host that has logged the step, the leader or any host. Only the victim's disk may fail. */
 function strike(oracle, host, victim) {
   const all = HOSTS.map((name) => oracle.numberOf(name));
-  const leader = all.find((id) => oracle.simulation.member(id).status()?.leads);
-  const member = oracle.pick([oracle.numberOf(host), oracle.numberOf(host), leader ?? all[0], oracle.pick(all)]);
+  const member = oracle.pick([oracle.numberOf(host), oracle.numberOf(host), findLeader(oracle), oracle.pick(all)]);
   const delayUs = oracle.drawDelayUs(600_000, 12);
   const briefly = (fault, repair, extraUs = 0) => {
     oracle.after(delayUs, fault);

@@ -9,7 +9,10 @@ import { REGULAR_CALLS } from './outages.ts';
 
 const LEASE_TTL_SECONDS = 3;
 const LEASE_USE_US = 5_000_000;
+const DEPOSED_POLL_MS = 100;
 const UNKNOWN_LEASE = 1n;
+/** This lease outlasts every pause. */
+const LONG_LEASE = 2n;
 const WEIGHTS = { put: 3, read: 5, readLocally: 3, keepAlive: 5, holdLease: 1, putInSession: 3 };
 const CALLS = Object.entries(WEIGHTS).flatMap(([call, weight]) => Array(weight).fill(call));
 
@@ -22,20 +25,36 @@ export class LocalClient {
   /** What was committed before this member started. */
   #startRevision;
 
-  constructor(name, member, startRevision) {
+  constructor(name, member, { startRevision, isRunning }) {
     this.#name = name;
     this.#member = member;
     this.#startRevision = startRevision;
-    this.#isRunning = oracle.trackProcess(oracle.numberOf(name));
+    this.#isRunning = isRunning;
+  }
+
+  get #isCurrent() {
+    return oracle.members[this.#name] === this.#member;
   }
 
   async run() {
     void this.#keepWatching();
+    void this.#askWhileDeposed();
     const maxGapMs = oracle.config.isBusy ? 150 : 600;
-    for (; oracle.members[this.#name] === this.#member && !oracle.isHealed; await sleep(oracle.draw(maxGapMs))) {
+    for (; this.#isCurrent && !oracle.isHealed; await sleep(oracle.draw(maxGapMs))) {
       void this.#call(REGULAR_CALLS[this.#roundCount++ % REGULAR_CALLS.length], {});
       for (let count = oracle.draw(3); count > 0; count--)
         void this.#call(oracle.pick(CALLS), oracle.draw(3) > 0 ? {} : drawTightLimit());
+    }
+  }
+
+  /** A leader that does not know of its successor yet is rare, and most likely to give a stale answer. */
+  async #askWhileDeposed() {
+    await this.#member.propose({ type: 'leaseGrant', id: LONG_LEASE, ttlSeconds: 600 }, {}).catch(() => {});
+    for (; this.#isCurrent; await sleep(DEPOSED_POLL_MS)) {
+      const { role, term } = this.#host.status();
+      if (role !== 'leader' || term >= probed.guarantees.position.leaderTerm) continue;
+      polder.reached('a deposed leader is asked');
+      for (const kind of ['read', 'renewLongLease']) void this.#call(kind, {});
     }
   }
 
@@ -96,9 +115,13 @@ export class LocalClient {
     else oracle.onLeaseEnded(key);
   }
 
+  async renewLongLease(limit) {
+    await this.#member.keepAlive(LONG_LEASE, limit);
+  }
+
   async #grantSharedLease(limit) {
     const key = oracle.newKey('leased');
-    const id = BigInt(2 + oracle.draw(2 ** 30));
+    const id = BigInt(3 + oracle.draw(2 ** 30));
     oracle.onLeasePromised(key, oracle.nowUs + LEASE_TTL_SECONDS * 1_000_000);
     await this.#member.propose({ type: 'leaseGrant', id, ttlSeconds: LEASE_TTL_SECONDS }, limit);
     await this.#member.put(key, '', { lease: id, ...limit });
@@ -137,7 +160,7 @@ export class LocalClient {
   }
 
   async #keepWatching() {
-    for (let from = 0; oracle.members[this.#name] === this.#member; await sleep(100))
+    for (let from = 0; this.#isCurrent; await sleep(100))
       await this.#watch(from).catch((error) => {
         oracle.onError(`a watch at ${this.#name}`, error);
         from = error.fromRevision ?? 0;

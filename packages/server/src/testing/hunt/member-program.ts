@@ -24,6 +24,7 @@ const EXPECTED_STOPS = /^(DiskError|DiskFull|CorruptSnapshot)$/;
 
 const [, , name] = process.argv;
 const { config } = oracle;
+const isRunning = oracle.trackProcess(oracle.numberOf(name));
 const stopController = new AbortController();
 const environment = {
   signal: stopController.signal,
@@ -109,7 +110,7 @@ function serve(placement, options) {
     oracle.members[name] = member;
     if (member === null) return clearInterval(timer);
     oracle.hosts[name] = probed.host;
-    if (config.hasLocalClients) void new LocalClient(name, member, startRevision).run();
+    if (config.hasLocalClients) void new LocalClient(name, member, { startRevision, isRunning }).run();
     timer = setInterval(() => supervise(placement, options), 1_000);
   });
 }

@@ -1,11 +1,15 @@
 /** The operator's machine. It administers the cluster during the faults, and audits it once they have ended. */
+import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { readRegistersSummary } from '../../storage/backup/registers-section.ts';
 import { checkAccessControl, enableAuth } from './access-control.ts';
 import { audit } from './audit.ts';
 import { oracle } from './current-oracle.ts';
 import { HOSTS, RESTORED_CLUSTER } from './hosts.ts';
 import { expect, RETRY_MS, request, requestBytes, retry } from './member-requests.ts';
 import { changeAtRandom, promoteLearners } from './membership-changes.ts';
+
+const BACKUP_FILE = '/tmp/backup.db';
 
 const { config } = oracle;
 
@@ -32,7 +36,11 @@ async function takeBackup() {
   await sleep(oracle.draw(oracle.faultPhaseUs / 1_000));
   return retry(async (via) => {
     const acknowledged = structuredClone(oracle.acknowledged);
-    return { acknowledged, bytes: await requestBytes(via, '/polder/snapshot') };
+    const bytes = await requestBytes(via, '/polder/snapshot');
+    writeFileSync(BACKUP_FILE, bytes);
+    // The command warns about such a backup.
+    expect((await readRegistersSummary(BACKUP_FILE))?.hasMajority, 'the backup lacks registers');
+    return { acknowledged, bytes };
   });
 }
 

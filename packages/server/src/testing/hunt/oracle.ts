@@ -7,7 +7,8 @@ import { GuaranteeChecker } from '@polder/core/simulation/internal';
 import { applyFault, describeFault, Violation } from '@polder/core/simulator';
 
 const PROGRAMMING_ERROR = /AssertionError|TypeError|RangeError|ReferenceError|internal error/;
-const REFUSAL = /^(Unauthenticated|PermissionDenied|Misused|InvalidArgument)$/;
+/** `Unauthenticated` is not among them, because a token can expire before a lagging member knows it. */
+const REFUSAL = /^(PermissionDenied|Misused|InvalidArgument)$/;
 const RANDOM_STREAM = 77;
 
 export class Oracle {

@@ -48,6 +48,7 @@ export class StoreOracle extends Oracle {
   idleUsers = [];
 
   #keyCount = 0;
+  #processes = {};
   #promisedUntilUs = new Map();
   #endedAtUs = new Map();
   #writeByRevision = new Map();
@@ -76,11 +77,14 @@ export class StoreOracle extends Oracle {
     return SERVICE_COUNT + 1 + HOSTS.indexOf(name);
   }
 
-  /** Returns a function that tells whether this process of a machine still runs. */
+  /** Called once by each process. Returns a function that tells whether it still runs. */
   trackProcess(machine) {
     const member = this.simulation.member(machine);
     const { epoch } = member.world;
-    return () => member.alive && member.world.epoch === epoch;
+    // A restart after SIGTERM keeps the epoch.
+    const isRunning = () => member.alive && member.world.epoch === epoch && this.#processes[machine] === isRunning;
+    this.#processes[machine] = isRunning;
+    return isRunning;
   }
 
   newKey(prefix) {
