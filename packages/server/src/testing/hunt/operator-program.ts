@@ -36,6 +36,8 @@ async function takeBackup() {
   await sleep(oracle.draw(oracle.faultPhaseUs / 1_000));
   return retry(async (via) => {
     const acknowledged = structuredClone(oracle.acknowledged);
+    // A backup holds its member's own state, so the member must catch up first.
+    await request(via, '/v3/kv/range', { key: btoa('balance') });
     const bytes = await requestBytes(via, '/polder/snapshot');
     writeFileSync(BACKUP_FILE, bytes);
     // The command warns about such a backup.
