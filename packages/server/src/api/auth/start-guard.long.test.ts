@@ -100,6 +100,19 @@ describe('a member that was down when authentication was enabled', () => {
   });
 });
 
+test('a member that has lost its disk serves no registers to anonymous clients', async () => {
+  const [m1Client] = await startAll('memory');
+  await enableAuth(m1Client);
+  await stop('m1', 'm2', 'm3');
+  const client = await start('m3', 'memory', { dataDirectory: join(directory, 'empty') });
+  const responses = await Promise.all([
+    client.requestHttp('/polder/registers/read', { key: 'secret', level: 'weak' }),
+    client.requestHttp('/polder/registers/write', { key: 'planted', value: 'x' }),
+  ]);
+  expect(responses.map(([status]) => status)).toEqual([503, 503]);
+  expect((await client.requestHttp('/polder/status'))[0]).toBe(200);
+});
+
 /** A fake catch-up state: the member receives messages from its leader but never catches up. */
 const catchUp = {
   isDone: false,

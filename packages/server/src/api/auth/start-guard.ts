@@ -154,11 +154,13 @@ export class StartGuard {
    */
   #canServeAlone(path: string): boolean {
     const { machine, options } = this.#host;
-    const { leader, configuration } = this.#host.status();
+    const { leader, configuration, registered } = this.#host.status();
     // Keep link faults removable even if a leader is known: the member may hear the leader but be unable to send to it.
     if ((leader !== 0 && path !== LINK_FAULTS_PATH) || WATCH_PATHS.test(path)) return false;
     // A joining member has no vote until it has caught up.
     if (!mayVote(configuration, options.self.id)) return false;
+    // An empty directory may belong to a new cluster, or to a member that has lost its disk and so its users.
+    if (!registered && path !== LINK_FAULTS_PATH) return false;
     if (this.#cache.getUsersIfNewerThan(machine.auth) === 'unreadable') return false;
     return !this.users.auth.enabled || path === LINK_FAULTS_PATH || REGISTER_PATHS.test(path);
   }
