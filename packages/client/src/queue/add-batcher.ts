@@ -70,12 +70,12 @@ export class AddBatcher {
     this.#producer = new Producer(context, sortKeys);
   }
 
-  /** Resolves with false if the id is a duplicate, or if a waiting job was replaced. */
   /** For `queue.ts`, which loads the key layout on demand. */
   createKeys(name: string): QueueKeys {
     return new QueueKeys(name);
   }
 
+  /** Resolves with false if the id is a duplicate, or if a waiting job was replaced. */
   async add(job: AddRequest, call: AddCall): Promise<boolean> {
     const groupKey = job.key === undefined ? null : `${job.keys.backlog}${job.key}`;
     const orderKeys = [job.idKey, groupKey].filter((key) => key !== null);
