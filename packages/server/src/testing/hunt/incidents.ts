@@ -27,7 +27,7 @@ const MAX_STRIKES = 7;
 export function chooseIncident(oracle) {
   const { config } = oracle;
   if (config.minVoters < 3) config.incident = ['members'];
-  else config.incident = oracle.draw(3) === 0 ? ['outage'] : oracle.pick(INCIDENTS);
+  else config.incident = oracle.draw(3) === 0 ? [oracle.pick(['outage', 'outage', 'deposals'])] : oracle.pick(INCIDENTS);
   if (!config.incident.includes('outage')) return;
   config.recipes = config.recipes.filter((recipe) => recipe !== 'transfer' && recipe !== 'changeMembers');
   delete config.memberOptions.quotaBytes;
@@ -39,7 +39,8 @@ export function beginIncident(oracle) {
   if (oracle.draw(2) === 0)
     for (const host of HOSTS)
       oracle.after(0, { type: 'diskSlow', member: oracle.numberOf(host), times: oracle.drawDelayUs(100, 6) });
-  if (oracle.draw(2) === 0) oracle.after(oracle.draw(8_000_000), () => pauseLeader(oracle));
+  // A strike would end the pause.
+  if (incident.includes('deposals')) return oracle.after(oracle.draw(1_000_000), () => pauseLeaders(oracle));
   const victim = oracle.pick(HOSTS.slice(0, 3));
   const startUs = 1_200_000 + oracle.draw(1_500_000);
   for (const kind of incident) {
@@ -60,13 +61,14 @@ function findLeader(oracle) {
   return all.find((id) => oracle.simulation.member(id).status()?.leads) ?? all[0];
 }
 
-/** The pause outlasts an election, so the leader wakes up deposed. Its links return a little later. */
-function pauseLeader(oracle) {
+/** Each pause outlasts an election, so the leader wakes up deposed. Its links return a little later. */
+function pauseLeaders(oracle) {
   const member = findLeader(oracle);
   oracle.after(0, { type: 'pause', member });
   oracle.after(0, isolate(oracle, member));
   oracle.after(2_500_000, { type: 'resume', member });
   oracle.after(2_800_000, { type: 'heal' });
+  oracle.after(3_500_000, () => pauseLeaders(oracle));
 }
 
 function planDamage(oracle, kind, victim, startUs) {
