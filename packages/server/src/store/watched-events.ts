@@ -50,6 +50,8 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
     this.#watch = watches.open(options, () => this.#onReadable());
     const isDeferred = options.fromRevision === 0 && catchUp?.isBehind === true;
     this.#deferredStart = isDeferred ? this.#startOnceCaughtUp(catchUp, options) : null;
+    // The first read reports a failure to start, but it may come much later.
+    this.#deferredStart?.catch(() => undefined);
     this.#events = this.#read();
     signal?.addEventListener('abort', this.#onAbort, { once: true });
   }
