@@ -323,7 +323,6 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
   }
 
   #onInput(input: Input<Query>): void {
-    if (this.#phase === 'stopped') return;
     if (input.type === 'disk') return this.#onDiskResult(input.token, input.result);
     if (this.#phase === 'opening') return rejectEarly(input, this.#options.clients);
     switch (input.type) {
