@@ -29,6 +29,8 @@ export interface ReplicaHarnessOptions {
   readonly member?: number;
   /** Number of members, by default 3. */
   readonly members?: number;
+  /** The damage that recovery has found. */
+  readonly damage?: { readonly isStateLost?: boolean; readonly isLogSuspect?: boolean };
 }
 
 export function directoryIdOf(member: number): number {
@@ -50,13 +52,15 @@ export abstract class ReplicaHarness<Message extends Typed> {
   /** The write sequence number of the latest `persist` effect. */
   lastWriteSeq = 0;
   readonly #replicaFactory: (outbox: Outbox<Message>) => Replica<Message>;
+  readonly #damage: ReplicaHarnessOptions['damage'];
   #replica: Replica<Message>;
 
   constructor(
-    { member = 1, members = 3 }: ReplicaHarnessOptions,
+    { member = 1, members = 3, damage }: ReplicaHarnessOptions,
     create: (member: number, members: readonly number[], outbox: Outbox<Message>) => Replica<Message>,
   ) {
     this.member = member;
+    this.#damage = damage;
     this.members = Array.from({ length: members }, (_, i) => i + 1);
     this.peers = this.members.filter((other) => other !== member);
     this.#replicaFactory = (outbox) => create(member, this.members, outbox);
@@ -76,7 +80,7 @@ export abstract class ReplicaHarness<Message extends Typed> {
     const directories = new Map(this.members.map((member) => [member, directoryIdOf(member)]));
     const snapshot = { snapshotIndex: 0, snapshotTerm: 0, snapshotFile: '' };
     const empty = { boot: 1, term: 0, votedFor: 0, ...snapshot, entries: [], directories, registered: true };
-    this.step({ type: 'start', recovered: { ...empty, ...recovered }, configuration });
+    this.step({ type: 'start', recovered: { ...empty, ...recovered }, configuration, ...this.#damage });
   }
 
   /** Feeds the event to the replica, followed by a `flush` event. Returns the effects of both. */

@@ -1,6 +1,7 @@
 /** Tests how a store on disk is reconciled with its log at startup, and how failed store writes are handled. */
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
+import { PolderError } from '../base/error.ts';
 import type { Entry, RecoveredState } from '../consensus/replica.ts';
 import { DurableKvStateMachine, encodeKvRequest } from '../kv/index.ts';
 import { MemoryStorage } from '../kv/memory-storage.test-support.ts';
@@ -105,5 +106,36 @@ describe('the interval for a light load', () => {
     const { machine, checkpoints } = startCheckpoint(options);
     for (let index = 4; machine.overlayBytes < 10_000; index++) machine.apply(entryAt(index));
     expect(checkpoints.dueUs).toBe(SECOND_US);
+  });
+});
+
+describe('damage', () => {
+  const throwDamage = (): never => {
+    throw new PolderError('CorruptStore', 'A page is damaged.');
+  };
+
+  test('that prevents a checkpoint leaves no write to wait for', () => {
+    const { machine, checkpoints } = startCheckpoint({ checkpointUs: SECOND_US });
+    vi.spyOn(machine, 'checkpoint').mockImplementation(throwDamage);
+    expect(() => checkpoints.maybeBegin(60 * SECOND_US, 2)).toThrow(errorWithCode('CorruptStore'));
+    expect(checkpoints.isBusy).toBe(false);
+  });
+
+  test('that a checkpoint finds does not hold up a peer’s snapshot', () => {
+    const { checkpoints, complete } = startCheckpoint();
+    checkpoints.stage({ index: 9, term: 3 });
+    expect(() => complete(diskError('CorruptStore'))).toThrow(errorWithCode('CorruptStore'));
+    expect(complete(DONE)).toEqual({ type: 'flushed' });
+  });
+
+  test('in a staged store discards only that store', () => {
+    const { storage, machine, checkpoints, complete } = startCheckpoint();
+    const snapshot = { index: 9, term: 3 };
+    complete(DONE);
+    checkpoints.stage(snapshot);
+    complete(DONE);
+    vi.spyOn(machine, 'flushStage').mockImplementation(throwDamage);
+    expect(checkpoints.flush()).toEqual({ type: 'stagingFailed', snapshot });
+    expect([...storage.stores.keys()]).toEqual(['store-0-0']);
   });
 });

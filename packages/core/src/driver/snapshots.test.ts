@@ -1,11 +1,13 @@
 import { expect, it } from 'vitest';
 import { EMPTY_BYTES, utf8 } from '../base/bytes.ts';
 import { initialConfiguration } from '../consensus/configuration.ts';
+import { raftCodec } from '../consensus/raft/index.ts';
 import type { Effect, Entry, Replica, ReplicaEvent, ReplicaStatus } from '../consensus/replica.ts';
 import { encodeKvRequest, KvStateMachine } from '../kv/index.ts';
 import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
 import type { DiskOperation } from '../world/world.ts';
 import { Driver } from './driver.ts';
+import { FrameWriter } from './frame.ts';
 import { SNAPSHOT_RULES } from './snapshot-install.ts';
 import { type SnapshotProgress, Snapshots } from './snapshots.ts';
 
@@ -15,6 +17,10 @@ type PendingOperation = { readonly token: number; readonly operation: DiskOperat
 class Member {
   readonly disk: SimulatedDisk;
   readonly events: ReplicaEvent<never>[] = [];
+  readonly warnings: string[] = [];
+  nowUs = 0;
+  /** Returns the code with which an operation fails, or null. */
+  getErrorCode: (operation: DiskOperation) => string | null = () => null;
   readonly #driver: Driver<never, unknown, never, unknown>;
   #emit: (effect: Effect<never>) => void = () => undefined;
   #pendingOperations: PendingOperation[] = [];
@@ -38,12 +44,12 @@ class Member {
     this.#driver = new Driver({
       ...{ member: 2, directory: 2, snapshotEntries: 3, trailingEntries: 0 },
       world: {
-        clock: { monotonicUs: () => 0, wallMs: () => 0, wakeAt: () => undefined },
+        clock: { monotonicUs: () => this.nowUs, wallMs: () => 0, wakeAt: () => undefined },
         network: { send: () => undefined },
         disk: { submit: (token, operation) => void this.#pendingOperations.push({ token, operation }) },
         random: { word: () => 1 } as never,
       },
-      codec: {} as never,
+      codec: raftCodec as never,
       createReplica: (outbox) => {
         this.#emit = (effect) => outbox.put(effect);
         return replica;
@@ -51,6 +57,7 @@ class Member {
       stateMachine: new KvStateMachine() as never,
       clients: {
         onStarted: () => undefined,
+        onWarning: (code: string) => this.warnings.push(code),
         onStopped: (error: Error) => {
           throw error;
         },
@@ -58,6 +65,11 @@ class Member {
     });
     this.#driver.start();
     this.runDisk();
+  }
+
+  receive(frame: Uint8Array): void {
+    this.#driver.onFrame(1, frame);
+    this.#driver.turn();
   }
 
   emit(...effects: readonly Effect<never>[]): void {
@@ -78,7 +90,11 @@ class Member {
       index = this.#pendingOperations.findIndex(isSelected)
     ) {
       const [next] = this.#pendingOperations.splice(index, 1) as [PendingOperation];
-      this.#driver.onDisk(next.token, this.disk.execute(next.operation));
+      const code = this.getErrorCode(next.operation);
+      this.#driver.onDisk(
+        next.token,
+        code ? { type: 'error', code, message: code } : this.disk.execute(next.operation),
+      );
       this.#driver.turn();
       if (next.operation.type === stopAfter) return;
     }
@@ -172,4 +188,94 @@ it('warns once for each snapshot that cannot be used (R20)', () => {
   expect(receive(5)).toContain('stays behind until it gets one that it can use');
   expect(receive(5)).toBe('');
   expect(receive(6)).toContain('stays behind');
+});
+
+/** Applies enough entries for a snapshot. Operations of `failingType` on snapshot files fail with `code`. */
+function createMemberWithSnapshot(failingType?: DiskOperation['type'], code = 'EIO'): Member {
+  const member = new Member();
+  member.getErrorCode = (operation) =>
+    operation.type === failingType && !('file' in operation && operation.file.startsWith('log')) ? code : null;
+  member.emit(...createEntries(5).map(persistEffect), ...createEntries(5).map(applyEffect));
+  member.runDisk();
+  return member;
+}
+
+function readChunk(member: Member, request = {}) {
+  member.emit({ type: 'readSnapshot', to: 3, index: 0, offset: 0, lengthMax: 1 << 20, ...request });
+  member.runDisk();
+  return member.lastEvent('snapshotRead');
+}
+
+it('retries a snapshot that does not fit on the disk after a backoff', () => {
+  const member = createMemberWithSnapshot('append', 'ENOSPC');
+  expect([member.warnings, member.lastEvent('compacted')]).toEqual([['DiskFull'], undefined]);
+  member.getErrorCode = () => null;
+  member.nowUs += 60_000_000;
+  member.emit();
+  member.runDisk();
+  expect(new Member(member.disk).lastEvent('start').recovered.snapshotIndex).toBe(5);
+});
+
+it.each([
+  ['append', 'EIO', 'Repair the disk'],
+  ['sync', 'EIO', 'Repair the disk'],
+  ['rename', 'ENOSPC', 'ENOSPC'],
+  ['read', 'EIO', 'Repair the disk'],
+  ['read', 'EMFILE', 'then restart the member'],
+  ['read', 'Unreadable', 'damaged'],
+] as const)('stops if the %s of a snapshot file fails with %s', (type, code, message) => {
+  expect(() => readChunk(createMemberWithSnapshot(type, code))).toThrow(message);
+});
+
+it('stops if an unused snapshot file cannot be removed', () => {
+  const member = createMemberWithSnapshot('remove');
+  const laterEntries = createEntries(50).slice(5);
+  member.emit(...laterEntries.map(persistEffect), ...laterEntries.map(applyEffect));
+  expect(() => member.runDisk()).toThrow(expect.objectContaining({ code: 'DiskError' }));
+});
+
+it('ignores a request for a chunk that does not exist', () => {
+  const member = createMemberWithSnapshot();
+  expect(readChunk(member, { index: 4 })).toBeUndefined();
+  expect(readChunk(member, { offset: 1 << 20 })).toBeUndefined();
+});
+
+it('takes a newer snapshot for a peer that repairs its state', () => {
+  const member = createMemberWithSnapshot();
+  const laterEntries = createEntries(6).slice(5);
+  member.emit(...laterEntries.map(persistEffect), ...laterEntries.map(applyEffect));
+  member.runDisk();
+  expect(readChunk(member, { minIndex: 6 })).toBeUndefined();
+  expect(readChunk(member, { minIndex: 6 }).index).toBe(6);
+});
+
+it('rejects a snapshot that is not the announced one, and installs the next', () => {
+  const { index, term, data } = readChunk(createMemberWithSnapshot());
+  const member = new Member();
+  member.emit({ type: 'storeSnapshot', index: index + 1, term, offset: 0, data, done: true });
+  member.runDisk();
+  expect(member.warnings).toEqual(['SnapshotRefused']);
+  expect(member.lastEvent('snapshotStored')).toMatchObject({ nextOffset: 0, whole: false });
+  member.emit({ type: 'storeSnapshot', index, term, offset: 0, data, done: true });
+  member.runDisk();
+  expect(member.lastEvent('snapshotInstalled').index).toBe(index);
+});
+
+it('drops a truncated frame, and delivers the next', () => {
+  const member = new Member();
+  const message = { type: 'needSnapshot', minIndex: 5 } as const;
+  const frame = new FrameWriter(raftCodec, 1).encode(message, undefined);
+  member.receive(frame.subarray(0, -1));
+  member.receive(frame);
+  expect(member.events.filter(({ type }) => type === 'receive')).toMatchObject([{ message }]);
+});
+
+it('handles no input after a disk error has stopped it', () => {
+  const member = new Member();
+  member.getErrorCode = () => 'EIO';
+  member.emit(...createEntries(1).map(persistEffect));
+  expect(() => member.runDisk()).toThrow('EIO');
+  const eventCount = member.events.length;
+  member.receive(new FrameWriter(raftCodec, 1).encode({ type: 'removed' }, undefined));
+  expect(member.events).toHaveLength(eventCount);
 });

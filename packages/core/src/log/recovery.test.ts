@@ -118,3 +118,8 @@ describe('firstCommand', () => {
     expect(firstCommand(new SegmentBuilder().add(entry(1)).bytes, 2)).toBeNull();
   });
 });
+
+test('a gap is also rejected if the entries stay encoded', () => {
+  const { bytes } = new SegmentBuilder().add(entry(1), entry(3));
+  expect(() => new Recovery(LOG_RULES, true).addSegment(1, bytes, true)).toThrow(corruptLogWith('holds entry 3'));
+});

@@ -43,3 +43,9 @@ it('a leadership transfer that Raft abandons is retried until it succeeds or tim
   expect(stuckHost.transferTargets.length).toBeGreaterThan(2);
   expect(vi.getTimerCount()).toBe(0);
 });
+
+it('a leader without a connected voter starts no transfer', async () => {
+  const host = { ...createHost(1), reachableIds: () => [] };
+  await expect(transferLeadership(host, undefined, {})).rejects.toMatchObject({ code: 'NotReachable' });
+  expect(host.transferTargets).toEqual([]);
+});

@@ -32,3 +32,11 @@ it('executes confirmed reads in order, within a time budget per tick, and skips 
   await rejectionCheck;
   expect(await results[3]).toEqual({ term: 3, index: 7, value: 4 });
 });
+
+it('does not execute a read that was confirmed before a repair began', async () => {
+  const reads = new LinearizableReads(SYSTEM_CLOCK, OBSERVER);
+  const result = reads.wait(1, () => expect.unreachable(), {});
+  reads.confirm(1);
+  reads.runConfirmed({ ...POSITION, isRepairing: true });
+  await expect(result).rejects.toMatchObject({ code: 'NoLeader', outcome: 'notApplied' });
+});

@@ -1,7 +1,7 @@
-/** Tests which outcome is reported when a caller aborts during retries. */
+/** Tests which outcome is reported when a session’s operation is aborted or fails. */
 import { expect, test } from 'vitest';
 import { abortError, OperationError } from '../base/errors.ts';
-import { retryUntilSettled } from './session.ts';
+import { retryUntilSettled, SessionSequencer } from './session.ts';
 
 const unknownOutcome = new OperationError('Unknown', 'unknown', 'The leader changed.');
 const noLeader = new OperationError('NoLeader', 'notApplied', 'There is no leader.');
@@ -26,4 +26,26 @@ test('aborting an unsent retry gives an unknown outcome: an earlier attempt may 
   const signal = AbortSignal.abort();
   const retry = retryUntilSettled(() => Promise.reject(abortError(signal, false)), { signal }, true);
   await expect(retry).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
+});
+
+test('an operation that times out behind a stuck one is not applied', async () => {
+  const sequencer = new SessionSequencer({ id: 'session', settled: 0 }, true);
+  const stuck = Promise.withResolvers<void>();
+  const first = sequencer.run(() => stuck.promise);
+  const second = sequencer.run(() => expect.unreachable(), { timeoutMs: 1 });
+  await expect(second).rejects.toMatchObject({ code: 'Timeout', outcome: 'notApplied' });
+  stuck.resolve();
+  await first;
+});
+
+test('a session whose end has failed can be ended again', async () => {
+  const sequencer = new SessionSequencer({ id: 'session', settled: 0 }, true);
+  await expect(sequencer.end(() => Promise.reject(noLeader))).rejects.toBe(noLeader);
+  await expect(sequencer.end(async () => {})).resolves.toBeUndefined();
+});
+
+test('a retry that times out unsent still has an unknown outcome', async () => {
+  const unsent = new OperationError('Timeout', 'notApplied', 'Timed out.');
+  const retry = retryUntilSettled(() => Promise.reject(unsent), { timeoutMs: 1 }, true);
+  await expect(retry).rejects.toMatchObject({ code: 'Timeout', outcome: 'unknown' });
 });

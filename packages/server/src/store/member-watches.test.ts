@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events';
+import { PolderError } from '@polder/core';
 import { KvStateMachine } from '@polder/core/kv';
 import { expect, test } from 'vitest';
 import { MemberWatches } from './member-watches.ts';
@@ -32,4 +33,17 @@ test('a unique queue returns each entry once, in FIFO order', () => {
   expect([queue.dequeue(), queue.dequeue(), queue.dequeue()]).toEqual(['c', 'a', undefined]);
   queue.add('d');
   expect([queue.has('d'), queue.dequeue(), queue.has('d')]).toEqual([true, 'd', false]);
+});
+
+test('during a repair, new watches are refused and readers wait', async () => {
+  const machine = Object.assign(new KvStateMachine(), { damage: new PolderError('CorruptStore', 'damaged') });
+  const events = new EventEmitter();
+  const watches = new MemberWatches(machine, events as never);
+  expect(() => watches.open({} as never, () => {})).toThrow(expect.objectContaining({ code: 'NoLeader' }));
+  const damageAtRead = new Promise((resolve) => watches.scheduleRead(() => resolve(machine.damage)));
+  events.emit('applied');
+  await new Promise(setImmediate);
+  Object.assign(machine, { damage: null });
+  events.emit('applied');
+  expect(await damageAtRead).toBeNull();
 });

@@ -75,3 +75,9 @@ test('a rejection with an unknown code closes the connection without throwing', 
   receive(encodeRejection({ code: 'FutureCode' as RejectionCode, message: '' }));
   expect([socket.destroyed, counters.garbage]).toEqual([true, 1]);
 });
+
+test('zeros in place of a frame close the connection', () => {
+  const { socket, counters, frames, receive } = createConnection('accepted');
+  receive(HELLO, new Uint8Array(16));
+  expect([socket.destroyed, counters.garbage, frames]).toEqual([true, 1, []]);
+});

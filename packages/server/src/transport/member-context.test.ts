@@ -14,3 +14,8 @@ test('the voter mark is found, leaves the addresses readable and can be removed,
     }
   }
 });
+
+test('a port above 65535 is malformed', () => {
+  const context = encodeMemberContext({ name: 'm', peerHost: 'a', clientHost: 'b', peerPort: 1, clientPort: 65_535 });
+  expect(() => decodeMemberContext(context.with(-1, 4))).toThrow(expect.objectContaining({ code: 'MalformedBytes' }));
+});

@@ -1,7 +1,8 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { connect, type Socket } from 'node:net';
 import { MAX_FRAME_BYTES, utf8, wrapFrame } from '@polder/core';
 import { afterEach, expect, test } from 'vitest';
-import { encodeHello, PROTOCOL_VERSION } from './handshake.ts';
+import { ANY_MEMBER, encodeHello, PROTOCOL_VERSION } from './handshake.ts';
 import { KEEP_ALIVE_FRAME } from './keep-alive.ts';
 import type { TransportLogger } from './logger.ts';
 import type { Address } from './peer.ts';
@@ -469,4 +470,23 @@ test('two processes with the same id do not connect', async () => {
     encodeHello({ cluster: 'test', member: 1, directory: 900, to: 1, about: MEMBER_CONTEXT, joins: false }),
   );
   expect(response.toString('latin1')).toContain('Give each process its own id');
+});
+
+test('a member redials a peer whose incoming connection has timed out', async () => {
+  const onAccepted = (message: unknown) => sockets.push((message as { socket: Socket }).socket);
+  subscribe('net.server.socket', onAccepted);
+  const { one } = await connectPair().finally(() => unsubscribe('net.server.socket', onAccepted));
+  const incoming = sockets.find(({ localPort }) => localPort === one.transport.port);
+  incoming?.destroy(Object.assign(new Error('timed out'), { code: 'ETIMEDOUT' }));
+  await expect.poll(() => one.transport.counters.connectionsMade).toBeGreaterThan(1);
+});
+
+test('a frame on the connection of a probe is not delivered', async () => {
+  const { one } = await connectPair();
+  // The zeros make the member close the connection after it has read the frame.
+  await sendRaw(
+    one.transport.port,
+    Buffer.concat([encodeTestHello(ANY_MEMBER), wrapFrame(0, utf8('x')), new Uint8Array(16)]),
+  );
+  expect(one.received).toEqual([]);
 });

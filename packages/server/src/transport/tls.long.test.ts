@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
@@ -163,4 +163,13 @@ test('warnings explain both a TLS mismatch between members and an untrusted cert
   const probe = member1.probe({ host: '127.0.0.1', port: expiredPeer.port }, 5_000);
   await expect(probe).rejects.toMatchObject({ code: 'NotReachable', message: expect.stringContaining('expired') });
   expect(expiredPeer.counters.bytesReceived, 'nothing is sent to an untrusted peer').toBe(0);
+});
+
+test('a half-written certificate leaves the previous one in use, with one warning', async () => {
+  const files = await authority.issue('half-written');
+  const certificates = new Certificates({ ...files, trustedCaFile: authority.caFile }, logger);
+  const previous = certificates.current();
+  writeFileSync(files.certFile, readFileSync(files.certFile).subarray(0, 100));
+  expect([certificates.current(), certificates.current()]).toEqual([previous, previous]);
+  expect(warnings).toEqual([expect.stringContaining('The previous certificates remain in use')]);
 });

@@ -34,6 +34,8 @@ export interface RaftHarnessOptions extends ReplicaHarnessOptions {
   readonly isConnectedTo?: (peer: number) => boolean;
   /** Index of the last entry that the recovered snapshot covers. */
   readonly snapshotIndex?: number;
+  /** Makes the member continue alone, as a new cluster with this ID. */
+  readonly goesOnAs?: number;
 }
 
 export class RaftHarness extends ReplicaHarness<RaftMessage> {
@@ -42,7 +44,11 @@ export class RaftHarness extends ReplicaHarness<RaftMessage> {
     const rules = { ...RAFT_RULES, ...options.rules };
     super(options, (member, members, outbox) => {
       const baseOptions = { member, members, directory: directoryIdOf(member), random: { below: () => 0 } };
-      return new Raft({ ...baseOptions, leaseReads, reluctance, snapshots, reaches: isConnectedTo, rules }, outbox);
+      const forced = options.goesOnAs === undefined ? {} : { goesOnAs: options.goesOnAs };
+      return new Raft(
+        { ...baseOptions, ...forced, leaseReads, reluctance, snapshots, reaches: isConnectedTo, rules },
+        outbox,
+      );
     });
     const { log = [], votedFor = 0, registered = true, snapshotIndex = 0, chosenIndex = 0, directories } = options;
     const entries = options.entries ?? log.map((term, i) => entry(i + 1, term));

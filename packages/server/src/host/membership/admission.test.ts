@@ -200,3 +200,11 @@ describe('the admission of a peer', () => {
     expect(exchangeFrames()).toEqual([true, true]);
   });
 });
+
+it('ignores a truncated greeting, and accepts the next', () => {
+  admission.checkHandshake(hello(), null);
+  admission.filterFrame(2, CHANNELS.greetings, createGreeting('store', 1).subarray(0, 1));
+  expect(exchangeFrames()).toEqual([false, false]);
+  admission.filterFrame(2, CHANNELS.greetings, createGreeting('store', 1));
+  expect(exchangeFrames()).toEqual([true, true]);
+});

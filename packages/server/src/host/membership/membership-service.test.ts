@@ -69,7 +69,7 @@ function createService(
       },
     }),
   });
-  return { service, proposedChanges };
+  return { service, proposedChanges, status };
 }
 
 const shortTimeout = (): AbortSignal => AbortSignal.timeout(60);
@@ -168,4 +168,17 @@ describe('a membership change at the leader', () => {
     await expect(service.perform(REMOVE, shortTimeout(), true)).rejects.toThrow('Only the leader (m2)');
     expect(proposedChanges).toEqual([]);
   });
+});
+
+it('a transfer to a member that never takes over times out', async () => {
+  const deadline = new AbortController();
+  const transfer = createService([]).service.perform({ type: 'transfer', to: 2 }, deadline.signal);
+  deadline.abort();
+  await expect(transfer).rejects.toMatchObject({ code: 'Timeout' });
+});
+
+it('a change without a leader fails with NoLeader', async () => {
+  const { service, status } = createService([], 'follower');
+  Object.assign(status, { leader: 0 });
+  await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'NoLeader' });
 });

@@ -31,6 +31,7 @@ function createReconciler() {
     onPeers: () => undefined,
   });
   const requests: MembershipRequest[] = [];
+  const perform = vi.fn(async (request: MembershipRequest) => requests.push(request));
   let role: DriverStatus['role'] = 'follower';
   let leader = 1;
   let configuration: Configuration = { members: [], joint: false, nextMember: 9 };
@@ -41,7 +42,7 @@ function createReconciler() {
     transport: { probe: () => Promise.reject(new PolderError('NotReachable', 'nobody')) },
     logger: { debug: () => {}, info: () => {}, warn: () => {} },
     status: () => ({ leader, role, configuration }) as DriverStatus,
-    perform: async (request) => requests.push(request),
+    perform,
     claim: async () => undefined,
   });
   // Sets this member's role and its peers, and lets the reconciler run one periodic check.
@@ -60,7 +61,7 @@ function createReconciler() {
     clusterMembers.observe({ members, joint: false, nextMember: 9 });
     await vi.advanceTimersByTimeAsync(10 * CHECK_INTERVAL_MS);
   };
-  return { reconciler, clusterMembers, requests, checkWithRole, checkWithLeader };
+  return { reconciler, clusterMembers, requests, perform, checkWithRole, checkWithLeader };
 }
 
 beforeEach(() => void vi.useFakeTimers());
@@ -105,15 +106,32 @@ it('a member sends its client port to each leader up to three times, until the p
 });
 
 it('a member announces its new peer address once nothing responds at the old one', async () => {
-  const { reconciler, requests, checkWithLeader } = createReconciler();
+  const { reconciler, requests, perform, checkWithLeader } = createReconciler();
+  perform.mockRejectedValueOnce(new PolderError('NoLeader', 'The first attempt fails.'));
   const selfAtOldAddress = {
     ...createMember(1, 5, true),
     context: encodeMemberContext({ name: 'm1', peerHost: 'old', peerPort: 9, clientHost: 'h', clientPort: 0 }),
   };
-  await checkWithLeader(2, selfAtOldAddress, createMember(2, 6, true));
+  for (const leader of [2, 3]) await checkWithLeader(leader, selfAtOldAddress, createMember(2, 6, true));
   expect(requests[0]).toEqual({ type: 'readdress', member: 1, host: 'h', port: 1, client: { host: 'h', port: 0 } });
   requests.length = 0;
   await checkWithLeader(2, createMember(1, 5, true), createMember(2, 6, true));
   expect(requests).toEqual([]);
+  reconciler.stop();
+});
+
+it('a member announces its client port again after a failure', async () => {
+  const { reconciler, clusterMembers, requests, perform, checkWithLeader } = createReconciler();
+  perform.mockRejectedValueOnce(new PolderError('NoLeader', 'There is no leader.'));
+  clusterMembers.setClientPort(77);
+  await checkWithLeader(2, createMember(1, 5, true), createMember(2, 6, true));
+  expect(requests[0]).toMatchObject({ type: 'readdress', client: { port: 77 } });
+  reconciler.stop();
+});
+
+it('a member with malformed addresses is listed under a placeholder', async () => {
+  const { reconciler, clusterMembers, checkWithRole } = createReconciler();
+  await checkWithRole('follower', { ...createMember(2, 6, true), context: Uint8Array.of(9) });
+  expect(clusterMembers.members.map(({ name }) => name)).toEqual(['m1', 'member-2']);
   reconciler.stop();
 });

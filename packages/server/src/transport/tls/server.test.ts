@@ -3,7 +3,7 @@
  */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect as connectTcp } from 'node:net';
 import { type ConnectionOptions, connect, type Server, type TLSSocket } from 'node:tls';
 import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -48,4 +48,13 @@ describe.each(['first', 'rotated'])('with its %s certificate, a TLS server', (ge
     const legacyOptions = { minVersion: 'TLSv1.1', maxVersion: 'TLSv1.1', ciphers: 'DEFAULT@SECLEVEL=0' } as const;
     await expect(handshake(legacyOptions)).rejects.toThrow('alert protocol version');
   });
+});
+
+test('a connection that never begins its handshake is closed', async () => {
+  const authority = await TestAuthority.create(temporaryDirectory());
+  const certificates = new Certificates(await authority.issue('m1'), { debug() {}, info() {}, warn() {} });
+  await using server = createTlsServer({ certificates, handshakeTimeoutMs: 1 }, () => expect.unreachable());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const socket = connectTcp((server.address() as AddressInfo).port, '127.0.0.1').resume();
+  await expect.poll(() => socket.closed).toBe(true);
 });

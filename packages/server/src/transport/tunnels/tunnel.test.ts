@@ -7,7 +7,7 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /** Every route works, except those through `badRelays`. */
-function setUp(badRelays: number[] = []) {
+function setUp(badRelays: number[] = [], handshakeMs = 0) {
   const attempts: string[] = [];
   const openStream: TunnelOptions['openStream'] = (relays, onReady) => {
     const stream = new EventEmitter() as Socket;
@@ -17,7 +17,7 @@ function setUp(badRelays: number[] = []) {
     return stream;
   };
   const handshake: TunnelOptions['handshake'] = (_, { onOpen }) =>
-    (setTimeout(() => onOpen({} as never)), { flush() {}, close() {} }) as never;
+    (setTimeout(() => onOpen({} as never), handshakeMs), { flush() {}, close() {} }) as never;
   const tunnel = new Tunnel(
     { periodMs: 1_000, openStream, handshake, onRouteChange() {} },
     { onOpen() {}, onLost() {}, redial: () => false },
@@ -58,4 +58,11 @@ test('the shortest route of a request is dialled, even if it is not the first', 
   const { attempts, request } = setUp();
   request([3, 4, 5], [4, 5], [3, 5]);
   expect(attempts).toEqual(['4,5']);
+});
+
+test('a handshake that completes after its timeout opens no tunnel', () => {
+  const { tunnel, attempts, request } = setUp([], 5_000);
+  request([3]);
+  vi.advanceTimersByTime(5_000);
+  expect([attempts, tunnel.connection]).toEqual([['3'], null]);
 });
