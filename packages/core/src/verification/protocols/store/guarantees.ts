@@ -18,7 +18,14 @@ import {
   isConfiguration,
   votingSets,
 } from '../../../consensus/configuration.ts';
-import type { Configuration, Entry, Outbox, Replica, ReplicaStatus } from '../../../consensus/replica.ts';
+import type {
+  Configuration,
+  Entry,
+  Outbox,
+  RecoveredState,
+  Replica,
+  ReplicaStatus,
+} from '../../../consensus/replica.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
 import { intercept } from './observed.ts';
 import { type LogLocation, SyncedLog } from './synced-log.ts';
@@ -30,6 +37,9 @@ export interface ClusterPosition {
   /** The highest term that has had a leader. */
   readonly leaderTerm: number;
 }
+
+/** The events that follow a sync of the log. */
+const LOG_WRITTEN_EVENTS = ['start', 'persisted', 'compacted', 'snapshotInstalled'];
 
 const positionCodec = record<ClusterPosition>({ committedIndex: varint, leaderTerm: varint });
 
@@ -68,9 +78,8 @@ export class GuaranteeChecker extends SerializableState {
     });
     return intercept(replica, (event, forward) => {
       const { type } = event;
-      if (type === 'start') this.#onStart(member, location);
-      if (type === 'start' || type === 'persisted')
-        this.#logs.get(member)?.advance(location, this.position.committedIndex);
+      if (type === 'start') this.#onStart(member, location, event.recovered);
+      if (LOG_WRITTEN_EVENTS.includes(type)) this.#readLog(member, location);
       if (type === 'read') this.#reads.get(member)?.set(event.id, this.position);
       // A leader acts only at the end of a batch of events.
       if (type === 'flush') this.#checkLeader(member, replica.status());
@@ -112,11 +121,19 @@ export class GuaranteeChecker extends SerializableState {
     this.#reads = field(sortedMap(sortedMap(positionCodec)), this.#reads);
   }
 
-  #onStart(member: number, location: LogLocation): void {
+  #onStart(member: number, location: LogLocation, recovered: RecoveredState): void {
     const log = this.#logs.get(member) ?? new SyncedLog();
-    log.rewind(location);
+    log.restart(location, recovered);
     this.#logs.set(member, log);
     this.#reads.set(member, new Map());
+  }
+
+  #readLog(member: number, location: LogLocation): void {
+    const log = this.#logs.get(member);
+    log?.advance(location, this.position.committedIndex);
+    const loss = log?.findLoss(location) ?? null;
+    if (loss !== null && !this.#membersWithLyingDisks.has(member))
+      this.#violated('Durable Snapshot', `member ${member} could lose entries: ${loss}`, { members: [member] });
   }
 
   /** A write is acknowledged only after its commit, so a majority must have synced it by then. */

@@ -22,6 +22,7 @@ import {
   pause,
   restartAll,
 } from '../../simulation/faults/index.ts';
+import { crashLoop } from '../../simulation/faults/networks.ts';
 import type { Protocol } from '../../simulation/protocol.ts';
 import { consistent } from '../../simulation/search/check.ts';
 import { type Scenario, type Swarm, scenario, swarm } from '../../simulation/search/scenario.ts';
@@ -44,19 +45,7 @@ const EDITION = 3;
 /** The edition with which the bug detection statistics in zoo/README.md were measured. */
 export const ZOO_SEARCH_SETTINGS = { edition: 1 } as const;
 
-type SeededOptions = Pick<
-  StoreOptions<never, never>,
-  | 'initial'
-  | 'leaseReads'
-  | 'durable'
-  | 'supportedRules'
-  | 'largeValues'
-  | 'holdsLease'
-  | 'repairs'
-  | 'autoReplace'
-  | 'checksGuarantees'
-  | 'probesReads'
->;
+type SeededOptions = Omit<StoreOptions<never, never>, 'rules' | 'observer' | 'bugHooks' | 'sabotage'>;
 
 /** Options that match the newest release. `supportedRules` returns the highest supported state machine version. */
 const NEWEST_RELEASE_OPTIONS: SeededOptions = {
@@ -67,6 +56,9 @@ const NEWEST_RELEASE_OPTIONS: SeededOptions = {
 
 /** What all searches have in common. */
 export const SEARCH_OPTIONS = { ...SMALL_LOG_OPTIONS, checksGuarantees: true } as const;
+
+/** Nearly every batch begins a segment, and no spare entries hide a compaction that goes too far. */
+const TINY_LOG_OPTIONS = { segmentBytes: 256, snapshotEntries: 8, trailingEntries: 0 } as const;
 
 /** Creates the protocol for a cluster of the given size. */
 export type ProtocolFactory = (members: number, seededOptions: SeededOptions) => Protocol<StoreTypes>;
@@ -170,10 +162,15 @@ export function membershipWalkScenario(name: string, createProtocol: ProtocolFac
  */
 export function restartsScenario(name: string, createProtocol: ProtocolFactory): Scenario<StoreTypes> {
   const replicas = (seed: number, members = 6): Protocol<StoreTypes> =>
-    createProtocol(members, { initial: 3, durable: seed % 2 === 1 });
+    createProtocol(members, {
+      initial: 3,
+      durable: seed % 2 === 1,
+      probesReads: true,
+      ...(seed % 3 === 0 && TINY_LOG_OPTIONS),
+    });
   return scenario<StoreTypes>({ name, replicas, clients: 4 })
     .workload(kv.registers({ keys: 3 }))
-    .faults(restartAll(), memberJoin(), partition(), network.any(), crash(), disk.slow())
+    .faults(restartAll(), memberJoin(), partition(), network.any(), crash(), disk.slow(), crashLoop())
     .sometimes('all members restart', ({ faults }) => (faults.restartAll ?? 0) > 0)
     .sometimes('a member joins', hasOccurred('membershipChanges'))
     .eventually('all members come to rest and agree', { withinUs: seconds(10) })

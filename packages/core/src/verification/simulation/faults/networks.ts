@@ -1,6 +1,13 @@
 import type { Latency } from '../world/latency.ts';
 import { LOCAL_LATENCY, type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
-import { createFaultSource, type FaultContext, type FaultSource, type PlannedStep, type RandomInt } from './source.ts';
+import {
+  createFaultSource,
+  type FaultContext,
+  type FaultSource,
+  type PlannedStep,
+  pickRandom,
+  type RandomInt,
+} from './source.ts';
 
 /** Fault sources that degrade the whole network for a while: loss, duplication, delay, corruption and low bandwidth. */
 export const network = {
@@ -29,6 +36,21 @@ export const network = {
   narrow: (): FaultSource =>
     createNetworkFault('narrow network', 1, (_, randomInt) => ({ bytesPerSecond: 20_000 + randomInt(200_000) })),
 };
+
+/** A member restarts several times behind slow links, so it gets the replies to its earlier incarnations. */
+export function crashLoop(): FaultSource {
+  return createFaultSource('crash loop', 2, (context, randomInt) => {
+    const member = pickRandom(context.ids, randomInt);
+    const restarts = [0, 1, 2, 3].flatMap((count): PlannedStep[] => {
+      const afterUs = count * context.paceUs + randomInt(context.paceUs);
+      return [
+        { afterUs, act: { type: 'crash', member, power: false } },
+        { afterUs: afterUs + 1, act: { type: 'restart', member } },
+      ];
+    });
+    return [...planSlowInboundLinks(context, member, randomInt), ...restarts];
+  });
+}
 
 /** Frames reach one member late for a while. Its peers carry on, so the replies that it gets are outdated. */
 export function planSlowInboundLinks(
