@@ -1,13 +1,16 @@
 /** Lets the oracle's `GuaranteeChecker` see the members of this process. The probes change no behaviour. */
 import { Driver, PROTOCOLS } from '@polder/core';
-import { Lessor } from '@polder/core/kv';
+import { decodeKvRequest, Lessor } from '@polder/core/kv';
 import { PAXOS, RAFT } from '@polder/core/simulation/internal';
 import { Host } from '../../host/host.ts';
 import { Requests } from '../../host/requests.ts';
 import { LeaseKeeper } from '../../store/lease/lease-keeper.ts';
 import { oracle } from './current-oracle.ts';
 
-/** The latest member of this process: its data directory, its id, its driver, and its host once it has started. */
+/**
+ * The latest member of this process: its data directory, its id, its driver, and its host once it has started.
+ * `onExpiry` is called when it decides to revoke a lease.
+ */
 export const probed = {};
 
 /** Replaces a method. `around` gets a function that calls the original, and then the arguments. */
@@ -53,6 +56,11 @@ function probeReads() {
 }
 
 function probeRenewals() {
+  wrapMethod(Lessor.prototype, 'onTurn', (onTurn) => {
+    const revocations = onTurn();
+    for (const command of revocations) queueMicrotask(() => probed.onExpiry?.(decodeKvRequest(command).id));
+    return revocations;
+  });
   wrapMethod(Lessor.prototype, 'renew', (renew, _, lease) => {
     const isRenewed = renew();
     if (isRenewed) oracle.renewals.push({ lease, member: probed.id, status: probed.driver.status() });

@@ -13,13 +13,13 @@ const INCIDENTS = [
   ['registers'],
   ['registers', 'members'],
   ['log'],
-  ['snapshot'],
+  ['state'],
   ['deleteAll'],
   ['deleteRegisters'],
   ['full'],
   ['full', 'members'],
 ];
-const STEP = /replacement|claimed|voter|^started|space|full|registers|^operator/;
+const STEP = /replacement|claimed|voter|^started|space|damage[d ]|full|registers|^operator/;
 const FREQUENT_STEP = /leader changed|snapshot/;
 const MAX_STRIKES = 7;
 
@@ -27,7 +27,11 @@ const MAX_STRIKES = 7;
 export function chooseIncident(oracle) {
   const { config } = oracle;
   if (config.minVoters < 3) config.incident = ['members'];
-  else config.incident = oracle.draw(3) === 0 ? [oracle.pick(['outage', 'outage', 'deposals'])] : oracle.pick(INCIDENTS);
+  else
+    config.incident =
+      oracle.draw(3) === 0
+        ? [oracle.pick(['outage', 'outage', 'outage', 'deposals', 'deposals'])]
+        : oracle.pick(INCIDENTS);
   if (!config.incident.includes('outage')) return;
   config.recipes = config.recipes.filter((recipe) => recipe !== 'transfer' && recipe !== 'changeMembers');
   delete config.memberOptions.quotaBytes;
@@ -84,6 +88,10 @@ function planDamage(oracle, kind, victim, startUs) {
     case 'deleteAll':
     case 'deleteRegisters':
       return oracle.after(startUs, () => (oracle.deleteWhileRunning[victim] = kind === 'deleteAll' ? '' : 'registers'));
+    case 'state':
+      // A member has no snapshot yet when other incidents begin.
+      if (!oracle.config.hasStoreOnDisk) return planDamage(oracle, 'snapshot', victim, startUs + 3_000_000);
+      return oracle.after(startUs, () => oracle.damagedStores.add(victim));
     case 'full':
       oracle.after(startUs, { type: 'diskFull', member, full: true });
       return oracle.after(startUs + 1_000_000 + oracle.draw(5_000_000), { type: 'diskFull', member, full: false });
@@ -113,6 +121,7 @@ function strike(oracle, host, victim) {
     () => briefly(isolate(oracle, member), { type: 'heal' }, 1_000_000),
     () => briefly({ type: 'pause', member }, { type: 'resume', member }, 1_000_000),
     () => oracle.after(delayUs, { type: 'terminate', member, graceMs: 10_000 }),
+    () => all.map((id) => oracle.after(delayUs, { type: 'terminate', member: id, graceMs: 10_000 })),
   ];
   const diskStrikes = [
     () => briefly({ type: 'diskFull', member, full: true }, { type: 'diskFull', member, full: false }),

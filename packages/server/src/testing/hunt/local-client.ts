@@ -2,14 +2,14 @@
  * A client in each member's own process. Unlike a service it never moves to another member, so it asks deposed leaders,
  * lagging followers and members that start or stop. Its calls also cost far less to simulate.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { oracle } from './current-oracle.ts';
 import { probed } from './guarantee-probes.ts';
 import { REGULAR_CALLS } from './outages.ts';
 
 const LEASE_TTL_SECONDS = 3;
 const LEASE_USE_US = 5_000_000;
-const DEPOSED_POLL_MS = 100;
+const POLL_MS = 100;
 const UNKNOWN_LEASE = 1n;
 /** This lease outlasts every pause. */
 const LONG_LEASE = 2n;
@@ -22,6 +22,8 @@ export class LocalClient {
   #host = probed.host;
   #isRunning;
   #roundCount = 0;
+  /** The revision for which the watch's consumer is waiting, or null. */
+  #awaitedRevision = null;
   /** What was committed before this member started. */
   #startRevision;
 
@@ -39,6 +41,9 @@ export class LocalClient {
   async run() {
     void this.#keepWatching();
     void this.#askWhileDeposed();
+    void this.#checkWatchKeepsUp();
+    // A renewal that arrives between the expiry and the revocation must not succeed.
+    probed.onExpiry = (lease) => this.#member.keepAlive(lease).catch(() => {});
     const maxGapMs = oracle.config.isBusy ? 150 : 600;
     for (; this.#isCurrent && !oracle.isHealed; await sleep(oracle.draw(maxGapMs))) {
       void this.#call(REGULAR_CALLS[this.#roundCount++ % REGULAR_CALLS.length], {});
@@ -47,10 +52,31 @@ export class LocalClient {
     }
   }
 
+  /** Closes the member while calls are at various stages. */
+  async closeMember(options) {
+    for (const kind of ['put', 'keepAlive', 'put', 'read', 'put']) {
+      void this.#call(kind, {});
+      await (oracle.draw(3) === 0 ? sleep(1) : nextTurn());
+    }
+    await this.#member.close(options);
+  }
+
+  /** The next write would hide a lost wake-up, so a waiting watch must not stay behind its member. */
+  async #checkWatchKeepsUp() {
+    for (let overdue = null; this.#isCurrent; await sleep(POLL_MS)) {
+      const isReadable = !this.#host.status().isRepairing && !this.#host.requests.isRejecting;
+      const missing =
+        isReadable && this.#awaitedRevision <= this.#host.machine.revision() ? this.#awaitedRevision : null;
+      if (missing !== null && missing === overdue)
+        oracle.fail('Watches keep up', `${this.#name} has revision ${missing}, but its watch does not deliver it`);
+      overdue = missing;
+    }
+  }
+
   /** A leader that does not know of its successor yet is rare, and most likely to give a stale answer. */
   async #askWhileDeposed() {
     await this.#member.propose({ type: 'leaseGrant', id: LONG_LEASE, ttlSeconds: 600 }, {}).catch(() => {});
-    for (; this.#isCurrent; await sleep(DEPOSED_POLL_MS)) {
+    for (; this.#isCurrent; await sleep(POLL_MS)) {
       const { role, term } = this.#host.status();
       if (role !== 'leader' || term >= probed.guarantees.position.leaderTerm) continue;
       polder.reached('a deposed leader is asked');
@@ -163,6 +189,7 @@ export class LocalClient {
     for (let from = 0; this.#isCurrent; await sleep(100))
       await this.#watch(from).catch((error) => {
         oracle.onError(`a watch at ${this.#name}`, error);
+        this.#awaitedRevision = null;
         from = error.fromRevision ?? 0;
       });
   }
@@ -180,6 +207,9 @@ export class LocalClient {
       if (isLast) expected++;
       oracle.watchPositions[this.#name] = expected;
       oracle.onChange(revision, Buffer.from(key).toString(), type === 'put' ? kv.value : null);
+      this.#awaitedRevision = null;
+      if (!oracle.isHealed && oracle.draw(8) === 0) await sleep(oracle.draw(300));
+      this.#awaitedRevision = expected;
     }
   }
 }

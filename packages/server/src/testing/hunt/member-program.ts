@@ -3,6 +3,7 @@ import { scryptSync } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { PolderError } from '@polder/core';
 import { KvStateMachine } from '@polder/core/kv';
 import { PasswordHasher } from '../../api/auth/passwords.ts';
 import { runMember } from '../../embed/member/run-member.ts';
@@ -34,6 +35,7 @@ const environment = {
   fileSystem: { ...realFileSystem, mkdir: makeDirectory },
 };
 let member = null;
+let localClient = null;
 let isLogSuspect = false;
 let trustLog = false;
 let blockedChecks = 0;
@@ -90,6 +92,8 @@ function supervise(placement, { dataDirectory, quotaBytes }) {
   // A sync of a deleted file succeeds.
   if (folder === '') probed.guarantees.onLyingDisk(probed.id);
   if (folder !== undefined) rmSync(join(dataDirectory, folder), { recursive: true, force: true });
+  if (oracle.damagedStores.delete(name))
+    probed.host.machine.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
   const isRemoved = oracle.nowUs > placement.removedAtUs + REMOVAL_GRACE_US;
   const needsRestart =
     oracle.isHealed && (quotaBytes !== undefined || /EIO|ENOSPC/.test(getRegistersStatus()?.failure));
@@ -110,7 +114,8 @@ function serve(placement, options) {
     oracle.members[name] = member;
     if (member === null) return clearInterval(timer);
     oracle.hosts[name] = probed.host;
-    if (config.hasLocalClients) void new LocalClient(name, member, { startRevision, isRunning }).run();
+    localClient = config.hasLocalClients ? new LocalClient(name, member, { startRevision, isRunning }) : null;
+    void localClient?.run();
     timer = setInterval(() => supervise(placement, options), 1_000);
   });
 }
@@ -194,7 +199,7 @@ polder.exposeRole(() => ({
 }));
 process.on('SIGTERM', async () => {
   stopController.abort();
-  await member?.close();
+  if (member !== null) await (localClient?.closeMember({ graceful: oracle.draw(2) === 0 }) ?? member.close());
   process.exit(0);
 });
 while (!stopController.signal.aborted) {

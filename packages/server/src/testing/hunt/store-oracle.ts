@@ -15,6 +15,7 @@ export class StoreOracle extends Oracle {
   /** Damage that a host does to its own files: before its next start, or while it runs. */
   damageAtStart = {};
   deleteWhileRunning = {};
+  damagedStores = new Set();
   /** The hosts that have lost their log. */
   lostHosts = new Set();
   isChangeWanted = false;
