@@ -172,6 +172,33 @@ describe('a log', () => {
     expect(ballots(new LogHarness(harness.disk).open())).toEqual([[5, 1]]);
   });
 
+  it('keeps each proposal above the snapshot, in any order of accepts, restarts and compactions (L9, L11)', () => {
+    for (let seed = 1; seed <= 50; seed++) {
+      const draw = seededRandom(seed);
+      let harness = new LogHarness(new SimulatedDisk(), 200);
+      harness.open();
+      const ballots = new Map<number, number>();
+      let snapshotIndex = 0;
+      for (let step = 1; step <= 100; step++) {
+        const index = snapshotIndex + 1 + draw(10);
+        const entry = { index, term: step, origin: null, command: new Uint8Array(0) };
+        harness.write(step, { type: 'accepted', accepted: { ballot: step, entry } });
+        ballots.set(index, step);
+        if (draw(3) === 0) {
+          ballots.delete(++snapshotIndex);
+          harness.write(step, { type: 'snapshot', index: snapshotIndex, term: 1, file: 'a' });
+          harness.log.compact(snapshotIndex);
+          harness.runUntilIdle();
+        }
+        if (draw(5) > 0) continue;
+        harness.disk.crash(draw);
+        harness = new LogHarness(harness.disk, 200);
+        const { accepted = [] } = harness.open();
+        expect(new Map(accepted.map((each) => [each.entry.index, each.ballot])), `seed ${seed}`).toEqual(ballots);
+      }
+    }
+  });
+
   it('drops entries covered by a snapshot, or all entries if they conflict with the snapshot (L6)', () => {
     const harness = new LogHarness(new SimulatedDisk());
     harness.open();
