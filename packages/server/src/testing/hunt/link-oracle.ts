@@ -7,6 +7,8 @@ export const LINKED_MEMBERS = numbersUpTo(5);
 const PROBES = ['write', 'read', 'strong'];
 /** Five election timeouts. */
 const RECOVERY_US = 5_000_000;
+/** A dead connection may hide a missing tunnel until it has timed out. */
+const ALL_CONNECTED_US = 6_500_000;
 /** After this time, a probe that has succeeded is repeated. */
 const REPEAT_US = 2_500_000;
 const POLL_US = 100_000;
@@ -26,8 +28,11 @@ export const SWEEP = ['raft', 'paxos'].flatMap((consensus) =>
 );
 
 export class LinkOracle extends Oracle {
-  /** The latest member of each machine. */
+  /** The latest member of each machine, and its peer links. */
   members = {};
+  links = {};
+  /** Whether a tunnel may fail while it is being opened. */
+  mayResetTunnel = false;
   isFormed = false;
   isJudged = false;
   #workingLinks = listLinks(LINKED_MEMBERS);
@@ -75,6 +80,14 @@ export class LinkOracle extends Oracle {
     this.#changedAtUs = this.nowUs;
   }
 
+  /** A reset counts as a change of the links. */
+  shouldResetTunnel() {
+    if (!this.mayResetTunnel || this.draw(2) === 0) return false;
+    this.mayResetTunnel = false;
+    this.#changedAtUs = this.nowUs;
+    return true;
+  }
+
   #findUnserved(members, sinceUs) {
     const keys = members.flatMap((member) => PROBES.map((kind) => `${kind} at m${member}`));
     return keys.find((key) => !(this.#servedSinceUs.get(key) >= sinceUs));
@@ -87,7 +100,18 @@ export class LinkOracle extends Oracle {
     const unserved = this.#findUnserved(majority, this.nowUs - RECOVERY_US);
     const links = this.#workingLinks.map((link) => link.join('-')).join(' ');
     if (unserved !== undefined) this.fail('Connected members serve', `no ${unserved} for 5 s, with the links ${links}`);
+    if (this.config.tunnels !== false && this.nowUs - this.#changedAtUs >= ALL_CONNECTED_US)
+      this.#checkAllConnected(majority, links);
     this.isJudged = true;
+  }
+
+  /** Two followers can serve without each other, so progress does not show that their tunnel is missing. */
+  #checkAllConnected(majority, links) {
+    for (const member of majority) {
+      const missing = majority.find((peer) => peer !== member && !this.links[member].reachable().includes(peer));
+      if (missing !== undefined)
+        this.fail('Broken links are masked', `m${member} does not reach m${missing}, with the links ${links}`);
+    }
   }
 }
 
@@ -114,8 +138,9 @@ export function beginRandomCuts(oracle) {
     const toggled = Array.from({ length: 1 + oracle.draw(4) }, () => oracle.pick(allLinks));
     links = allLinks.filter((link) => links.includes(link) !== toggled.includes(link));
     oracle.keepOnly(links);
+    oracle.mayResetTunnel = oracle.draw(2) === 0;
     oracle.after(
-      oracle.draw(3) === 0 ? oracle.drawDelayUs(3_000_000, 4) : RECOVERY_US + oracle.draw(4_000_000),
+      oracle.draw(3) === 0 ? oracle.drawDelayUs(3_000_000, 4) : RECOVERY_US + oracle.draw(7_000_000),
       change,
     );
   };

@@ -1,8 +1,9 @@
 /** A user's service that embeds a member, and so has no other to ask. It tells the oracle whenever it is served. */
 import { inProcess } from '@polder/client';
 import { startMember } from '../../embed/member/member.ts';
+import { Relay } from '../../transport/tunnels/relay.ts';
 import { oracle } from './current-oracle.ts';
-import { installProbes } from './guarantee-probes.ts';
+import { installProbes, probed, wrapMethod } from './guarantee-probes.ts';
 import { PEER_PORT } from './hosts.ts';
 import { serveOperations } from './operation-server.ts';
 
@@ -11,6 +12,11 @@ const STRONG = { level: 'strong', ...LIMIT };
 
 const machine = Number(process.env.MEMBER);
 installProbes(machine);
+wrapMethod(Relay.prototype, 'open', (open) => {
+  const stream = open();
+  if (stream !== null && oracle.shouldResetTunnel()) setImmediate(() => stream.destroy());
+  return stream;
+});
 const member = await startMember({
   ...oracle.config,
   name: `m${machine}`,
@@ -20,6 +26,7 @@ const member = await startMember({
   logTo: { write: (line) => oracle.log(machine, line) },
 });
 oracle.members[machine] = member;
+oracle.links[machine] = probed.host.links;
 const store = inProcess(member);
 
 const probes = {
