@@ -35,8 +35,8 @@ test.each([
   ['takes silence for agreement', createDivergedMember, 1, 'Different data never agree'],
   ['removes a voter before the new one has the registers', createAimedFaults, 49, 'Voters hold the registers'],
   ['acknowledges before its sync', createAimedFaults, 1, 'Durable Election'],
-  ['renews a lease without a quorum', createAimedFaults, 18, 'Lease Renewal'],
-  ['never times out a silent peer', createAimedFaults, 5, 'Silent peers time out'],
+  ['renews a lease without a quorum', createAimedFaults, 9, 'Lease Renewal'],
+  ['never times out a silent peer', createAimedFaults, 7, 'Silent peers time out'],
 ])('the search catches a member that %s', async (bug, createScenario, from, rule) => {
   const onSeed = ({ violation }) => violation === null;
   const { violations } = await run(createScenario(bug), { from, seeds: 60, onSeed });
