@@ -39,7 +39,7 @@ const SPARE_MEMBERS = 6;
 /**
  * Version ("edition") of the default campaign. Edition 2 added the newest state machine version, large values,
  * compactions, a continuously renewed lease, stalled disks, store corruption and automatic replacement of damaged
- * members. Edition 3 added the members' own reads.
+ * members. Edition 3 added the direct checks of guarantees, and the reads that members probe.
  */
 const EDITION = 3;
 /** The edition with which the bug detection statistics in zoo/README.md were measured. */
@@ -116,7 +116,7 @@ function clusterForSeed(
     leaseReads: (seed >> 2) % 3 === 0,
     durable: Math.floor(seed / 3) % 2 === 1,
     holdsLease: edition > 1,
-    checksGuarantees: edition > 1,
+    checksGuarantees: edition > 2,
     probesReads: edition > 2 && (seed >> 4) % 2 === 1,
     ...(isNewestRelease ? NEWEST_RELEASE_OPTIONS : {}),
   };
