@@ -15,21 +15,22 @@ import { hasOccurred, type ScenarioOptions, seconds } from '../../simulation/sea
 import {
   badDisksScenario,
   defaultCampaign,
+  EDITION,
   leadershipTransfer,
   membershipStorm,
   membershipWalkScenario,
   type ProtocolFactory,
   restartsScenario,
-  SEARCH_OPTIONS,
+  withDirectChecks,
 } from '../store/searches.ts';
-import type { StoreTypes } from '../store/types.ts';
+import { SMALL_LOG_OPTIONS, type StoreTypes } from '../store/types.ts';
 import { kv } from '../store/workloads/kv.ts';
 import { type PaxosSimulationOptions, paxos } from './protocol.ts';
 
 const protocolFactory =
   (options: PaxosSimulationOptions): ProtocolFactory =>
   (members, randomOptions) =>
-    paxos(members, { ...SEARCH_OPTIONS, ...randomOptions, ...options });
+    paxos(members, { ...SMALL_LOG_OPTIONS, ...randomOptions, ...options });
 
 /** Returns the default Paxos scenario, with a random mix of all fault types. */
 export function generalPaxos(
@@ -62,8 +63,9 @@ export function paxosMembershipWalk(options: PaxosSimulationOptions = {}): Scena
 export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
   return scenario<StoreTypes>({
     name: 'paxos-storm',
-    replicas: (seed, members = seed % 3 === 0 ? 3 : 5) =>
-      paxos(members, { ...SEARCH_OPTIONS, durable: seed % 2 === 0, ...options }),
+    replicas: (seed, members = seed % 3 === 0 ? 3 : 5, edition?: number) =>
+      paxos(members, { ...SMALL_LOG_OPTIONS, durable: seed % 2 === 0, ...withDirectChecks(edition), ...options }),
+    edition: EDITION,
     clients: 4,
   })
     .workload(kv.registers({ keys: 2 }))

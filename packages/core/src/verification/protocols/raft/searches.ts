@@ -8,12 +8,14 @@ import { hasOccurred, type ScenarioOptions, seconds } from '../../simulation/sea
 import {
   badDisksScenario,
   defaultCampaign,
+  EDITION,
   membershipStorm,
   membershipWalkScenario,
   type ProtocolFactory,
   restartsScenario,
-  SEARCH_OPTIONS,
+  withDirectChecks,
 } from '../store/searches.ts';
+import { SMALL_LOG_OPTIONS } from '../store/types.ts';
 import { kv } from '../store/workloads/kv.ts';
 import { withLeases } from '../store/workloads/leases.ts';
 import { type RaftSimulationOptions, type RaftTypes, raft } from './protocol.ts';
@@ -21,7 +23,7 @@ import { type RaftSimulationOptions, type RaftTypes, raft } from './protocol.ts'
 const protocolFactory =
   (options: RaftSimulationOptions): ProtocolFactory =>
   (members, randomOptions) =>
-    raft(members, { ...SEARCH_OPTIONS, ...randomOptions, ...options });
+    raft(members, { ...SMALL_LOG_OPTIONS, ...randomOptions, ...options });
 
 /**
  * Returns the default Raft scenario, with a random mix of all fault types. Use `settings` to get fewer or slower
@@ -36,8 +38,8 @@ export function generalRaft(
 
 /** Returns the default scenario with a fixed ("steady") membership of three or five members and in-memory stores. */
 export function raftSteady(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
-  const fixedReplicas = (seed: number, members = seed % 2 === 0 ? 3 : 5) =>
-    raft(members, { ...SEARCH_OPTIONS, ...options });
+  const fixedReplicas = (seed: number, members = seed % 2 === 0 ? 3 : 5, edition?: number) =>
+    raft(members, { ...SMALL_LOG_OPTIONS, ...withDirectChecks(edition), ...options });
   return generalRaft({}, { name: 'raft-steady', replicas: fixedReplicas });
 }
 
@@ -45,7 +47,8 @@ export function raftSteady(options: RaftSimulationOptions = {}): Scenario<RaftTy
 export function raftLeases(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   return scenario<RaftTypes>({
     name: 'raft-leases',
-    replicas: (_, members = 3) => raft(members, { checksGuarantees: true, ...options }),
+    replicas: (_, members = 3, edition?: number) => raft(members, { ...withDirectChecks(edition), ...options }),
+    edition: EDITION,
     clients: 6,
     faultPhaseUs: seconds(6),
   })

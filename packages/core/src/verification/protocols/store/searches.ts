@@ -29,7 +29,7 @@ import { type Scenario, type Swarm, scenario, swarm } from '../../simulation/sea
 import { hasOccurred, type ScenarioOptions, seconds } from '../../simulation/search/spec.ts';
 import { withCompactions } from './large-values.ts';
 import { membershipChange, membershipWalk } from './membership.ts';
-import { SMALL_LOG_OPTIONS, type StoreOptions, type StoreTypes } from './types.ts';
+import type { StoreOptions, StoreTypes } from './types.ts';
 import { kv } from './workloads/kv.ts';
 import { withLeases } from './workloads/leases.ts';
 
@@ -37,11 +37,11 @@ import { withLeases } from './workloads/leases.ts';
 const SPARE_MEMBERS = 6;
 
 /**
- * Version ("edition") of the default campaign. Edition 2 added the newest state machine version, large values,
+ * Version ("edition") of the campaigns. Edition 2 added the newest state machine version, large values,
  * compactions, a continuously renewed lease, stalled disks, store corruption and automatic replacement of damaged
  * members. Edition 3 added the direct checks of guarantees, and the reads that members probe.
  */
-const EDITION = 3;
+export const EDITION = 3;
 /** The edition with which the bug detection statistics in zoo/README.md were measured. */
 export const ZOO_SEARCH_SETTINGS = { edition: 1 } as const;
 
@@ -54,8 +54,10 @@ const NEWEST_RELEASE_OPTIONS: SeededOptions = {
   repairs: true,
 };
 
-/** What all searches have in common. */
-export const SEARCH_OPTIONS = { ...SMALL_LOG_OPTIONS, checksGuarantees: true } as const;
+/** Returns the options of edition 3, or none for the replay of an older trace, which must end as it was recorded. */
+export function withDirectChecks(edition = EDITION, options: SeededOptions = {}): SeededOptions {
+  return edition < 3 ? {} : { checksGuarantees: true, ...options };
+}
 
 /** Nearly every batch begins a segment, and no spare entries hide a compaction that goes too far. */
 const TINY_LOG_OPTIONS = { segmentBytes: 256, snapshotEntries: 8, trailingEntries: 0 } as const;
@@ -116,8 +118,7 @@ function clusterForSeed(
     leaseReads: (seed >> 2) % 3 === 0,
     durable: Math.floor(seed / 3) % 2 === 1,
     holdsLease: edition > 1,
-    checksGuarantees: edition > 2,
-    probesReads: edition > 2 && (seed >> 4) % 2 === 1,
+    ...withDirectChecks(edition, { probesReads: (seed >> 4) % 2 === 1 }),
     ...(isNewestRelease ? NEWEST_RELEASE_OPTIONS : {}),
   };
   if (kind < 2)
@@ -132,8 +133,9 @@ function clusterForSeed(
  * partitioned away.
  */
 export function membershipStorm(name: string, createProtocol: ProtocolFactory): Scenario<StoreTypes> {
-  const replicas = (_: number, members = 11): Protocol<StoreTypes> => createProtocol(members, { initial: 3 });
-  return scenario<StoreTypes>({ name, replicas, clients: 3 })
+  const replicas = (_: number, members = 11, edition?: number): Protocol<StoreTypes> =>
+    createProtocol(members, { initial: 3, ...withDirectChecks(edition) });
+  return scenario<StoreTypes>({ name, replicas, edition: EDITION, clients: 3 })
     .workload(kv.registers({ keys: 3 }))
     .faults(partition(), network.any(), crash(), leaderChurn(), leaderReturns(), membershipChange())
     .sometimes('the membership changes', hasOccurred('membershipChanges'))
@@ -146,8 +148,9 @@ export function membershipStorm(name: string, createProtocol: ProtocolFactory): 
  * network and processes fail. The leader chooses each step based on the current membership.
  */
 export function membershipWalkScenario(name: string, createProtocol: ProtocolFactory): Scenario<StoreTypes> {
-  const replicas = (_: number, members = 10): Protocol<StoreTypes> => createProtocol(members, { initial: 1 });
-  return scenario<StoreTypes>({ name, replicas, clients: 3, faultPhaseUs: seconds(6) })
+  const replicas = (_: number, members = 10, edition?: number): Protocol<StoreTypes> =>
+    createProtocol(members, { initial: 1, ...withDirectChecks(edition) });
+  return scenario<StoreTypes>({ name, replicas, edition: EDITION, clients: 3, faultPhaseUs: seconds(6) })
     .workload(kv.registers({ keys: 3 }))
     .faults(partition(), network.any(), crash(), pause(), leaderChurn(), clock.drift(500), membershipWalk())
     .sometimes('the membership changes', hasOccurred('membershipChanges'))
@@ -161,14 +164,13 @@ export function membershipWalkScenario(name: string, createProtocol: ProtocolFac
  * see the state go backwards.
  */
 export function restartsScenario(name: string, createProtocol: ProtocolFactory): Scenario<StoreTypes> {
-  const replicas = (seed: number, members = 6): Protocol<StoreTypes> =>
+  const replicas = (seed: number, members = 6, edition?: number): Protocol<StoreTypes> =>
     createProtocol(members, {
       initial: 3,
       durable: seed % 2 === 1,
-      probesReads: true,
-      ...(seed % 3 === 0 && TINY_LOG_OPTIONS),
+      ...withDirectChecks(edition, { probesReads: true, ...(seed % 3 === 0 && TINY_LOG_OPTIONS) }),
     });
-  return scenario<StoreTypes>({ name, replicas, clients: 4 })
+  return scenario<StoreTypes>({ name, replicas, edition: EDITION, clients: 4 })
     .workload(kv.registers({ keys: 3 }))
     .faults(restartAll(), memberJoin(), partition(), network.any(), crash(), disk.slow(), crashLoop())
     .sometimes('all members restart', ({ faults }) => (faults.restartAll ?? 0) > 0)
@@ -182,13 +184,13 @@ export function restartsScenario(name: string, createProtocol: ProtocolFactory):
  * restore all its members without an operator, except for the override in trust-log-operator.ts.
  */
 export function badDisksScenario(name: string, createProtocol: ProtocolFactory): Scenario<StoreTypes> {
-  const replicas = (seed: number, members = seed % 3 === 0 ? 5 : 3): Protocol<StoreTypes> =>
+  const replicas = (seed: number, members = seed % 3 === 0 ? 5 : 3, edition?: number): Protocol<StoreTypes> =>
     createProtocol(members, {
       ...NEWEST_RELEASE_OPTIONS,
       durable: seed % 8 !== 0,
       holdsLease: true,
       autoReplace: true,
-      probesReads: true,
+      ...withDirectChecks(edition, { probesReads: true }),
     });
   const diskFaults = [disk.stall(), disk.storeRot(), disk.lost(), disk.rot(), zeroedLogTail(), slowLogRecovery()].map(
     (each) => ({
@@ -196,7 +198,7 @@ export function badDisksScenario(name: string, createProtocol: ProtocolFactory):
       weight: 4,
     }),
   );
-  return scenario<StoreTypes>({ name, replicas, clients: 3 })
+  return scenario<StoreTypes>({ name, replicas, edition: EDITION, clients: 3 })
     .workload(withCompactions(withLeases(kv.registers({ keys: 3 }))))
     .faults(swarm(...diskFaults, disk.slow(), crash(), pause(), partition(), leaderChurn(), leadershipTransfer()))
     .sometimes('a disk hangs', ({ faults }) => (faults.diskStall ?? 0) > 0)
