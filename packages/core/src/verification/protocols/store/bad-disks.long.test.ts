@@ -90,15 +90,15 @@ describe('a trace of the default Raft scenario', () => {
    */
   const SEED = 12;
 
-  it.each([1, 2])('replays with the cluster options of the edition that recorded it (edition %i)', (edition) => {
+  it.each([1, 2, 3])('replays with the cluster options of the edition that recorded it (edition %i)', (edition) => {
     const recorded = generalRaft({}, { edition }).record(SEED);
     const replayed = generalRaft().replay(parseTrace(formatTrace(recorded.trace ?? expect.fail())));
     expect(replayed.faults).toEqual(recorded.faults);
-    expect('repairs' in replayed.counts).toBe(edition === 2);
+    expect('repairs' in replayed.counts).toBe(edition > 1);
   });
 
   it('is rejected by an earlier edition', () => {
     const { trace } = generalRaft().record(SEED);
-    expect(() => generalRaft({}, { edition: 1 }).replay(trace ?? expect.fail())).toThrow(/edition 2 .* is newer/);
+    expect(() => generalRaft({}, { edition: 1 }).replay(trace ?? expect.fail())).toThrow(/edition 3 .* is newer/);
   });
 });
