@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { startReplicatedOnDisk } from '../../embed/state-machine/disk/replicated-on-disk.ts';
 import { startReplicated } from '../../embed/state-machine/replicated.ts';
 import { oracle } from './current-oracle.ts';
-import { installProbes } from './guarantee-probes.ts';
+import { installProbes, rebootAfterFailedSync } from './guarantee-probes.ts';
 import { PEER_PORT } from './hosts.ts';
 import { AsyncDiskList, DiskList, MemoryList } from './lists.ts';
 import { notAppliedError, serveOperations } from './operation-server.ts';
@@ -114,9 +114,5 @@ for (; !stopController.signal.aborted; await sleep(1_000)) {
   oracle.note(`${machine} has stopped: ${error.code} ${error.message}`);
   if (!DISK_FAILURE.test(`${error.code} ${error.message}`))
     oracle.fail('No stop', `m${machine}: ${error.code} ${error.stack}`);
-  if (/EIO.*sync|sync.*EIO/.test(error.message)) {
-    // After a failed sync, the page cache shows bytes that the disk lacks, so the manual asks for a reboot.
-    oracle.after(1, { type: 'crash', member: machine, power: true });
-    oracle.after(500_000, { type: 'restart', member: machine });
-  }
+  rebootAfterFailedSync(machine, error);
 }

@@ -34,6 +34,15 @@ export function installProbes(machine) {
   probeRenewals();
 }
 
+/** After a failed sync, the page cache shows bytes that the disk lacks, so the manual asks for a reboot. */
+export function rebootAfterFailedSync(machine, error) {
+  if (!/EIO.*sync|sync.*EIO/.test(error?.message)) return;
+  // No fault, and so no reboot, happens after the healing.
+  if (oracle.isHealed) probed.guarantees.onLyingDisk(probed.id);
+  oracle.after(0, { type: 'crash', member: machine, power: true });
+  oracle.after(500_000, { type: 'restart', member: machine });
+}
+
 function probeReplicas(protocol, { codec, newReplica }, machine) {
   protocol.newDriver = (common, options) => {
     const location = { disk: oracle.simulation.member(machine).world.files, prefix: `${probed.dataDirectory}/` };

@@ -13,7 +13,7 @@ import { restoreWithStorage } from '../../storage/restore/restore-member.ts';
 import { BUGS } from './bugs.ts';
 import { oracle } from './current-oracle.ts';
 import { FileStorage } from './file-storage.ts';
-import { installProbes, probed } from './guarantee-probes.ts';
+import { installProbes, probed, rebootAfterFailedSync } from './guarantee-probes.ts';
 import { CLIENT_PORT, FIRST_CLUSTER, HOSTS, PEER_PORT, RESTORED_CLUSTER } from './hosts.ts';
 import { LocalClient } from './local-client.ts';
 
@@ -150,6 +150,7 @@ async function runPlacement(placement) {
     logTo: { write: log },
   }).catch((failure) => failure);
   oracle.note(`${name} has stopped: ${error?.code} ${error?.message}`);
+  rebootAfterFailedSync(oracle.numberOf(name), error);
   const isExpected =
     error === null || EXPECTED_STOPS.test(error.code) || (error.code === 'Removed' && placement.isLeaving);
   if (!isExpected && !stopController.signal.aborted) oracle.fail('No stop', `${name}: ${error.code} ${error.stack}`);
