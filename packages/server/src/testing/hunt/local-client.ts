@@ -9,6 +9,7 @@ import { REGULAR_CALLS } from './outages.ts';
 
 const LEASE_TTL_SECONDS = 3;
 const LEASE_USE_US = 5_000_000;
+const MAX_GAP_MS = 600;
 const POLL_MS = 100;
 const UNKNOWN_LEASE = 1n;
 /** This lease outlasts every pause. */
@@ -44,8 +45,7 @@ export class LocalClient {
     void this.#checkWatchKeepsUp();
     // A renewal that arrives between the expiry and the revocation must not succeed.
     probed.onExpiry = (lease) => this.#member.keepAlive(lease).catch(() => {});
-    const maxGapMs = oracle.config.isBusy ? 150 : 600;
-    for (; this.#isCurrent && !oracle.isHealed; await sleep(oracle.draw(maxGapMs))) {
+    for (; this.#isCurrent && !oracle.isHealed; await sleep(oracle.draw(MAX_GAP_MS))) {
       void this.#call(REGULAR_CALLS[this.#roundCount++ % REGULAR_CALLS.length], {});
       for (let count = oracle.draw(3); count > 0; count--)
         void this.#call(oracle.pick(CALLS), oracle.draw(3) > 0 ? {} : drawTightLimit());

@@ -104,9 +104,9 @@ const cluster = await program(locate('service-program.ts'), {
 
 function chooseStoreOperation({ draw, fresh, known }) {
   const { config, faultPhaseUs, nowUs } = findOracle();
-  const { recipes, isBusy } = config;
+  const { recipes, busyUntilUs } = config;
   const remainingMs = Math.max(0, Math.ceil((faultPhaseUs - nowUs) / 1_000));
-  if (!isBusy && draw(3) === 0) return { f: 'idle', key: '', value: Math.min(draw(8_000), remainingMs) };
+  if (nowUs >= busyUntilUs && draw(3) === 0) return { f: 'idle', key: '', value: Math.min(draw(8_000), remainingMs) };
   const recipe = recipes.length > 0 && draw(2) === 0 ? recipes[draw(recipes.length)] : null;
   if (recipe !== null && (!RARE_RECIPES.includes(recipe) || draw(3) === 0))
     return { f: recipe, key: '', value: fresh() };

@@ -34,8 +34,8 @@ export function drawFeatures(oracle) {
   const oneIn = (count) => oracle.draw(count) === 0;
   return {
     hasLocalClients: true,
-    // A busy seed checks more operations in a processor second, and a quiet one more faults.
-    isBusy: oneIn(8),
+    // A busy workload checks more operations in a processor second, and a quiet one more faults.
+    busyUntilUs: oneIn(8) ? 4_000_000 : 0,
     hasAuth: oneIn(4),
     restoresBackup: oneIn(5),
     // A cluster that may shrink below three voters survives no damaged disk, and so gets none.
