@@ -12,7 +12,12 @@ import { createRaftOptions } from './raft.ts';
 
 /** The Raft test campaigns: scenarios with random faults, by the name that `polder hunt` uses. */
 export const campaigns: Campaigns = {
-  raft: (instrumentation) => generalRaft(createRaftOptions(instrumentation)) as unknown as AnyScenario,
+  // An injected bug runs on until it does harm, as it does in the zoo.
+  raft: (instrumentation) =>
+    generalRaft({
+      ...createRaftOptions(instrumentation),
+      ...(instrumentation.bug && { checksGuarantees: false }),
+    }) as unknown as AnyScenario,
   'raft-bad-disks': (instrumentation) => raftBadDisks(createRaftOptions(instrumentation)) as unknown as AnyScenario,
   'raft-steady': (instrumentation) => raftSteady(createRaftOptions(instrumentation)) as unknown as AnyScenario,
   'raft-leases': (instrumentation) => raftLeases(createRaftOptions(instrumentation)) as unknown as AnyScenario,

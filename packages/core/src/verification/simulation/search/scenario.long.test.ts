@@ -119,7 +119,10 @@ describe('a scenario', () => {
 });
 
 describe('the invariants of a scenario', () => {
-  const buggyScenario = generalRaft({ rules: { ...RAFT_RULES, majority: () => 1 } }).sometimes('', () => true);
+  const buggyScenario = generalRaft({ rules: { ...RAFT_RULES, majority: () => 1 }, checksGuarantees: false }).sometimes(
+    '',
+    () => true,
+  );
 
   it('all built-in invariants are checked, unless `always` selects a subset', () => {
     const findViolatedInvariants = (raftScenario: typeof buggyScenario): Set<string> => {

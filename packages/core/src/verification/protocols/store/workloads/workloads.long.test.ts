@@ -49,9 +49,9 @@ describe('Raft under random faults', () => {
   it.each(workloadsWithReads)('fails the check for %s if leaders read without a quorum (R9)', (_, workload) => {
     const majorityWithoutReadQuorum = (members: number, purpose: string): number =>
       purpose === 'read' ? 1 : (members >> 1) + 1;
-    const buggyScenario = raftSteady({ rules: { ...RAFT_RULES, majority: majorityWithoutReadQuorum } })
-      .workload(workload)
-      .faults(partition());
+    // The direct check of reads would end the run before the workload's own check.
+    const rules = { ...RAFT_RULES, majority: majorityWithoutReadQuorum };
+    const buggyScenario = raftSteady({ rules, checksGuarantees: false }).workload(workload).faults(partition());
     const { violations } = buggyScenario.run({ ...STALE_READ_SEARCH, onSeed: ({ violation }) => violation === null });
     expect(violations[0]?.rule).toMatch(/Linearizability|Strict serializability/);
   });
