@@ -4,6 +4,7 @@ import { PAXOS } from '../../../consensus/paxos/protocol.ts';
 import type { Protocol } from '../../simulation/protocol.ts';
 import type { BugHooks } from '../store/bug-hooks.ts';
 import { CheckedCluster, type ClusterOptions } from '../store/cluster.ts';
+import { GuaranteeChecker } from '../store/guarantees.ts';
 import { type StoreProtocolDefinition, storeProtocol } from '../store/protocol.ts';
 import type { StoreOptions, StoreTypes } from '../store/types.ts';
 import { PaxosInvariants } from './invariants.ts';
@@ -19,6 +20,7 @@ export const PAXOS_DEFINITION: StoreProtocolDefinition<PaxosMessage, PaxosRules,
   protocol: PAXOS,
   fields: ['ballot', 'fromIndex', 'accepted', 'chosenIndex', 'throughIndex', 'index', 'leader'],
   newInvariants: (members, violated, founders) => new PaxosInvariants(members, violated, founders),
+  newGuarantees: (violated) => new GuaranteeChecker('paxos', violated),
 };
 
 /** Returns Multi-Paxos with the key-value store, as a protocol for `scenario`. */

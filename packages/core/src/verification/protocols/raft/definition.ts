@@ -30,7 +30,7 @@ export const RAFT_DEFINITION: StoreProtocolDefinition<RaftMessage, RaftRules, In
   newInvariants: (members, onViolation) => new Invariants(members, onViolation),
 };
 
-/** Like `raft`, but without support for `Scenario.explore`, so that bundlers can drop the explorer. */
+/** Like `raft`, but without support for `Scenario.explore` and `checksGuarantees`, so that bundlers can drop both. */
 export function raftWithoutExplorer(
   members: number,
   options: StoreOptions<RaftMessage, RaftRules> = {},

@@ -9,8 +9,10 @@ import { resolveAliases } from '../../simulation/option-aliases.ts';
 import type { Protocol } from '../../simulation/protocol.ts';
 import type { BugHooks } from '../store/bug-hooks.ts';
 import { type ClusterOptions as AnyClusterOptions, CheckedCluster } from '../store/cluster.ts';
+import { GuaranteeChecker } from '../store/guarantees.ts';
+import { storeProtocol } from '../store/protocol.ts';
 import type { StoreOptions, StoreOutcome, StoreRequest, StoreTypes } from '../store/types.ts';
-import { RAFT_DEFINITION, raftWithoutExplorer } from './definition.ts';
+import { RAFT_DEFINITION } from './definition.ts';
 import { raftSystem } from './explorable-system.ts';
 import type { Invariants } from './invariants.ts';
 
@@ -60,8 +62,15 @@ export const raft = Object.assign(createRaftProtocol, {
     (view.counts['elections'] ?? 0) > 1,
 });
 
+function defineCheckedRaft(): typeof RAFT_DEFINITION {
+  return { ...RAFT_DEFINITION, newGuarantees: (violated) => new GuaranteeChecker('raft', violated) };
+}
+
 function createRaftProtocol(members: number, options: RaftSimulationOptions = {}): Protocol<RaftTypes> {
-  return { ...raftWithoutExplorer(members, options), explore: (bounds) => explore(members, options, bounds) };
+  return {
+    ...storeProtocol(defineCheckedRaft(), members, options),
+    explore: (bounds) => explore(members, options, bounds),
+  };
 }
 
 /** Options of a simulated Raft cluster. */
@@ -70,7 +79,7 @@ export type ClusterOptions = AnyClusterOptions<RaftMessage, RaftRules>;
 /** A simulated Raft cluster for tests that control each step. */
 export class SimulatedCluster extends CheckedCluster<RaftMessage, RaftRules, Invariants> {
   constructor(options: ClusterOptions) {
-    super(RAFT_DEFINITION, options);
+    super(defineCheckedRaft(), options);
   }
 }
 

@@ -26,7 +26,7 @@ import type {
   RunContext,
 } from '../../simulation/protocol.ts';
 import { flipBit } from '../../simulation/world/flip-bit.ts';
-import { GuaranteeChecker } from './guarantees.ts';
+import type { GuaranteeChecker } from './guarantees.ts';
 import { LeaseLivenessChecker } from './held-lease.ts';
 import { Identities } from './identities.ts';
 import type { StoreInvariants } from './invariants.ts';
@@ -54,6 +54,8 @@ export interface StoreProtocolDefinition<Message extends object, Rules, Invarian
     reportViolation: RunContext['violated'],
     initialMembers: number,
   ) => Invariants;
+  /** Needed for the option `checksGuarantees`. The lab's first bundle leaves it out. */
+  readonly newGuarantees?: (reportViolation: RunContext['violated']) => GuaranteeChecker;
 }
 
 /** Returns the replicated store as a protocol that can be passed to `scenario`. */
@@ -102,7 +104,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   readonly #identities = new Identities();
 
   constructor(
-    { name, protocol, newInvariants }: StoreProtocolDefinition<Message, Rules, Invariants>,
+    { protocol, newInvariants, newGuarantees }: StoreProtocolDefinition<Message, Rules, Invariants>,
     members: number,
     options: StoreOptions<Message, Rules>,
     context: RunContext,
@@ -115,7 +117,10 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
       initial,
     );
     this.leaseSafety = new LeaseSafety(context);
-    this.guarantees = options.checksGuarantees === true ? new GuaranteeChecker(name, context.violated) : undefined;
+    this.guarantees =
+      options.checksGuarantees === true
+        ? defined(newGuarantees, 'checksGuarantees needs raft() or paxos()')(context.violated)
+        : undefined;
     this.#leaseLiveness = new LeaseLivenessChecker(context);
     this.#protocol = protocol;
     this.#options = options;
