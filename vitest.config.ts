@@ -97,6 +97,7 @@ process.env['NODE_COMPILE_CACHE'] ??= fileURLToPath(new URL('node_modules/.cache
 export default defineConfig({
   test: {
     sequence: { sequencer: SlowestFirst },
+    globalSetup: usesVite ? [] : [setupFile('warm-compile-cache.ts')],
     reporters: [setupFile('progress-reporter.ts')],
     coverage: {
       include: ['packages/*/src/**/*.ts'],

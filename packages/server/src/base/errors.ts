@@ -1,5 +1,6 @@
 /** The errors thrown by a member's operations. `outcome` says whether the operation may have taken effect. */
-import { PolderError, type Rejection } from '@polder/core';
+import type { Rejection } from '@polder/core';
+import { PolderError } from '@polder/core/base';
 import type { MemberAddresses } from './member-addresses.ts';
 
 /**

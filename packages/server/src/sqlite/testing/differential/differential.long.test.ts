@@ -5,10 +5,7 @@
  * - POLDER_SEED=7 sets the first seed. Without POLDER_SEEDS only that seed runs, and a failure prints all of its steps.
  * - POLDER_WITHOUT=trigger,memberStop disables features, to narrow a failure down.
  */
-import { execFileSync } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
-import { temporaryDirectory } from '@polder/test-support/directories';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { FEATURES } from './choices.test-support.ts';
 import { Cluster } from './cluster.test-support.ts';
 import { Coverage } from './coverage.test-support.ts';
@@ -38,19 +35,6 @@ const ERRCODES = {
   trigger: 1811,
   unique: 2067,
 };
-
-// Warm Node's compile cache. Each migration starts a child process, and without the cache that process spends half its
-// time stripping types. Members kill their child processes before Node can write the cache, so start a child process
-// here with no job and let it exit normally.
-beforeAll(() => {
-  vi.stubEnv('NODE_COMPILE_CACHE', temporaryDirectory());
-  const main = fileURLToPath(new URL('../../subprocess/main.ts', import.meta.url));
-  execFileSync(process.execPath, [main, String(process.pid)], { stdio: 'ignore', timeout: 60_000 });
-});
-
-afterAll(() => {
-  vi.unstubAllEnvs();
-});
 
 /** Runs seeds on one cluster until a seed fails. Returns the next seed to run, and the failure report, if any. */
 async function runOnOneCluster(first: number, end: number, coverage: Coverage): Promise<[number, string[]]> {
