@@ -150,7 +150,7 @@ export async function programWithHarness<State>(
     [...memberNumbers.map((member) => options.hostname?.(member)), ...Object.keys(hosts)],
     quiet,
   );
-  // All hosts share the compiled files. The next call compiles them again, because they may have been edited.
+  // All hosts share the compiled files. The next call reads them again, because they may have been edited.
   const sources = new Sources(await loadToolchain());
   const application = loadApplication(sources, file, options, harness);
   const memberSpecs: MemberSpec[] = [

@@ -43,6 +43,12 @@ export interface CompiledFile {
   readonly map?: object | undefined;
 }
 
+/**
+ * The latest compiled form of each file, with everything that it depends on. Programs that load the same packages share
+ * it, and with it the code that V8 has optimized.
+ */
+const latestByFile = new Map<string, { readonly inputs: readonly unknown[]; readonly compiled: CompiledFile }>();
+
 export class Sources {
   readonly #toolchain: Toolchain;
   readonly #compiledFiles = new Map<string, CompiledFile>();
@@ -104,6 +110,15 @@ export class Sources {
     const { code, map } = isTranspiled(file)
       ? this.#toolchain.transpile(file, original)
       : { code: original, map: undefined };
+    const inputs = [original, code, this.#isDeclaredAsEsm(file), debuggerUrl()];
+    const latest = latestByFile.get(file);
+    if (latest?.inputs.every((input, index) => input === inputs[index]) === true) return latest.compiled;
+    const compiled = this.#compileJavaScript(file, original, code, map);
+    latestByFile.set(file, { inputs, compiled });
+    return compiled;
+  }
+
+  #compileJavaScript(file: string, original: string, code: string, map?: object): CompiledFile {
     if (this.#isDeclaredAsEsm(file)) return this.#compileEsModule(file, code, map);
     try {
       const hasGeneratedExport = map !== undefined && !EXPLICIT_EMPTY_EXPORT.test(original);
