@@ -41,9 +41,9 @@ const FINDINGS: readonly (readonly [name: string, message: RegExp, excerptPatter
 ];
 
 const page = readFileSync(README, 'utf8');
-/** The scenario name and seed count from each row of the "Nothing found" table. The sample is a tenth. */
+/** The scenario name and seed count from each row of the "Nothing found" table. The sample is a twentieth. */
 const PASSING_SCENARIOS = [...page.matchAll(/^\| .*\]\((\w\S+)\.mjs\).* \| (\d+) \|$/gm)].map(
-  ([, name = '', seeds]) => [name, seedCount({ sample: Math.ceil(Number(seeds) / 10), full: Number(seeds) })] as const,
+  ([, name = '', seeds]) => [name, seedCount({ sample: Math.ceil(Number(seeds) / 20), full: Number(seeds) })] as const,
 );
 
 async function loadScenario(name: string): Promise<Scenario<ProtocolTypes>> {

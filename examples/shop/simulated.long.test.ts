@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import shop from './simulated.ts';
 
 it('ships each accepted order once despite crashes, pauses and network faults', async () => {
-  const seeds = seedCount({ sample: 3, full: 10 });
+  const seeds = seedCount({ sample: 2, full: 10 });
   const { violations, operations } = await run(shop, { seeds });
   expect(violations).toEqual([]);
   expect(operations.ok).toBeGreaterThan(5 * seeds);

@@ -10,6 +10,7 @@ const TIMEOUT_MS = 180_000;
 export function install(folder, ...packages) {
   const options = [
     '--loglevel=error',
+    '--prefer-offline',
     '--no-fund',
     '--no-audit',
     '--fetch-retries=1',

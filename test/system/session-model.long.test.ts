@@ -98,7 +98,7 @@ test('reads see the last save and no session outlives its logout, through partit
     .faults(...faults, network.slow())
     .eventually('the users have finished', { withinUs: seconds(60) });
   let unsureCount = 0;
-  for (let seed = 1; seed <= seedCount({ sample: 5, full: 40 }); seed++) {
+  for (let seed = 1; seed <= seedCount({ sample: 3, full: 40 }); seed++) {
     const { violation, skipReason, counts } = await play(search, seed);
     expect({ seed, violation, skipReason: skipReason ?? null }).toEqual({ seed, violation: null, skipReason: null });
     expect(counts.all, `seed ${seed}`).toBe(1);

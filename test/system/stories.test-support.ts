@@ -51,7 +51,7 @@ export function expectCitesLine(report: string, file: string, code: string, patt
   expect(report).not.toMatch(/node_modules|HTTP\/1|sends (?:data|ack|open) /);
 }
 
-export async function expectBugReported([, service, code, pattern]: Bug, maxRuns?: number): Promise<void> {
-  const report = await findFirstFailureReport(await loadScenario(service), maxRuns);
+export async function expectBugReported([, service, code, pattern]: Bug): Promise<void> {
+  const report = await findFirstFailureReport(await loadScenario(service));
   expectCitesLine(report, join(root, `test/services/${service}.mjs`), code, pattern);
 }

@@ -9,7 +9,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { REAL_TIME_CLOCK } from './animation-clock.ts';
 import { chromiumPath, launch } from './chromium.ts';
-import { DESKTOP, expectAccessible, lacksChromium, PHONE } from './lab-page.ts';
+import { DESKTOP, expectAccessibleInAllLayouts, lacksChromium, PHONE } from './lab-page.ts';
 
 const resolvePath = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 const COMMAND = resolvePath('../../../packages/cli/bin/polder.js');
@@ -70,22 +70,6 @@ describe.skipIf(lacksChromium)('the lab', () => {
     const file = join(directory, download.suggestedFilename());
     await download.saveAs(file);
     return file;
-  }
-
-  async function expectAccessibleInAllLayouts(page: Page): Promise<void> {
-    for (const [colorScheme, viewport] of [
-      ['light', DESKTOP],
-      ['dark', PHONE],
-      ['dark', DESKTOP],
-      ['light', PHONE],
-    ] as const) {
-      await page.emulateMedia({ colorScheme });
-      await page.setViewportSize(viewport);
-      await expectAccessible(page);
-      const overflowsHorizontally = await page.evaluate<boolean>('document.documentElement.scrollWidth > innerWidth');
-      expect(overflowsHorizontally, `${colorScheme}, ${viewport.width} pixels wide`).toBe(false);
-    }
-    await page.setViewportSize(DESKTOP);
   }
 
   test('shows a custom protocol, finds a failing run and explains it', async () => {

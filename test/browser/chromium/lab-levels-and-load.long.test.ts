@@ -1,7 +1,7 @@
 /** Tests the lab's Consistency and Load views with the mouse and with the keyboard. */
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { DESKTOP, expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
+import { DESKTOP, expectAccessible, LAYOUTS, lacksChromium, PHONE, serveLab } from './lab-page.ts';
 
 describe.skipIf(lacksChromium)("the lab's Consistency and Load views", () => {
   const lab = serveLab();
@@ -72,12 +72,7 @@ describe.skipIf(lacksChromium)("the lab's Consistency and Load views", () => {
     await page.close();
   });
 
-  test.each([
-    { colorScheme: 'light', viewport: DESKTOP },
-    { colorScheme: 'dark', viewport: DESKTOP },
-    { colorScheme: 'light', viewport: PHONE },
-    { colorScheme: 'dark', viewport: PHONE },
-  ] as const)('are accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
+  test.each(LAYOUTS)('are accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
     for (const [hash, text] of [
       ['#levels', 'lack x = 2'],
       ['#load', 'never comes back'],

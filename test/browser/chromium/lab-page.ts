@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
+import { seedCount } from '@polder/test-support/seeds';
 import axe from 'axe-core';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
@@ -85,16 +86,19 @@ export async function expectAccessible(page: Page): Promise<void> {
   expect(problems).toEqual([]);
 }
 
-const LAYOUTS = [
-  ['light', DESKTOP],
-  ['dark', PHONE],
-  ['dark', DESKTOP],
-  ['light', PHONE],
-] as const;
+/** The sample has each color scheme and each size once. */
+export const LAYOUTS = (
+  [
+    { colorScheme: 'light', viewport: DESKTOP },
+    { colorScheme: 'dark', viewport: PHONE },
+    { colorScheme: 'dark', viewport: DESKTOP },
+    { colorScheme: 'light', viewport: PHONE },
+  ] as const
+).slice(0, seedCount({ sample: 2, full: 4 }));
 
 /** Checks the accessibility of the page's current state in both color schemes, at desktop and phone sizes. */
 export async function expectAccessibleInAllLayouts(page: Page): Promise<void> {
-  for (const [colorScheme, viewport] of LAYOUTS) {
+  for (const { colorScheme, viewport } of LAYOUTS) {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize(viewport);
     await expectAccessible(page);

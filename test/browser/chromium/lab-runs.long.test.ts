@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import type { BrowserContextOptions, Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { DESKTOP, expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
+import { DESKTOP, expectAccessible, LAYOUTS, lacksChromium, PHONE, serveLab } from './lab-page.ts';
 
 const read = (file: string): string => readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
 const TRACE = read('test/traces/no-room-for-a-peers-snapshot.trace.json');
@@ -93,12 +93,7 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
     await page.close();
   });
 
-  test.each([
-    { colorScheme: 'light', viewport: DESKTOP },
-    { colorScheme: 'dark', viewport: DESKTOP },
-    { colorScheme: 'light', viewport: PHONE },
-    { colorScheme: 'dark', viewport: PHONE },
-  ] as const)('the view is accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
+  test.each(LAYOUTS)('the view is accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
     const page = await openRunsView(options);
     await expectAccessible(page);
     const overflowsHorizontally = await page.evaluate('document.documentElement.scrollWidth > innerWidth');

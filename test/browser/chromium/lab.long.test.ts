@@ -3,7 +3,15 @@ import { gzipSync } from 'node:zlib';
 import type { BrowserContextOptions, Locator, Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
 import { playUntil } from './animation-clock.ts';
-import { DESKTOP, expectAccessible, expectAccessibleInAllLayouts, lacksChromium, PHONE, serveLab } from './lab-page.ts';
+import {
+  DESKTOP,
+  expectAccessible,
+  expectAccessibleInAllLayouts,
+  LAYOUTS,
+  lacksChromium,
+  PHONE,
+  serveLab,
+} from './lab-page.ts';
 
 /** A caption that names a leader. */
 const LEADER_CAPTION = /^[A-E] leads/;
@@ -147,12 +155,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.close();
   });
 
-  test.each([
-    { colorScheme: 'light', viewport: DESKTOP },
-    { colorScheme: 'dark', viewport: DESKTOP },
-    { colorScheme: 'light', viewport: PHONE },
-    { colorScheme: 'dark', viewport: PHONE },
-  ] as const)('is accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
+  test.each(LAYOUTS)('is accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
     const page = await open(options);
     await page.keyboard.press('Space');
     await expectAccessible(page);

@@ -1,7 +1,7 @@
 /** Plays the lab's first lesson to the end, with the mouse and with the keyboard. */
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { DESKTOP, expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
+import { DESKTOP, expectAccessible, LAYOUTS, lacksChromium, PHONE, serveLab } from './lab-page.ts';
 
 const STEP_COUNT = 6;
 
@@ -84,12 +84,7 @@ describe.skipIf(lacksChromium)('the lessons', () => {
     await page.close();
   });
 
-  test.each([
-    { colorScheme: 'light', viewport: DESKTOP },
-    { colorScheme: 'dark', viewport: DESKTOP },
-    { colorScheme: 'light', viewport: PHONE },
-    { colorScheme: 'dark', viewport: PHONE },
-  ] as const)('are accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
+  test.each(LAYOUTS)('are accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
     const page = await open('#lessons/quorums/2', options);
     await page.getByText('Guess first').waitFor();
     await expectAccessible(page);

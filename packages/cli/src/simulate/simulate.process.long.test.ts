@@ -74,7 +74,9 @@ export default scenario({
   );
 });
 
-const QUICK_FLAGS = ['--scenario', 'own.mjs', '--export', 'quick'] as const;
+/** Each thread loads the simulator, which takes longer than a few seeds do. */
+const ONE_THREAD = ['--threads', '1'] as const;
+const QUICK_FLAGS = ['--scenario', 'own.mjs', '--export', 'quick', ...ONE_THREAD] as const;
 
 interface CommandResult {
   readonly code: number | string;
@@ -121,7 +123,18 @@ test('a hunt on two threads gives the same results as running its seeds in this 
 
 test('merging the shards (--part) of a hunt gives the same results as running all its seeds together', async () => {
   for (const part of ['1/3', '2/3', '3/3']) {
-    const { code } = await polder('hunt', '--seeds', '3', '--from', '11', '--part', part, '--out', 'parts');
+    const { code } = await polder(
+      'hunt',
+      '--seeds',
+      '3',
+      '--from',
+      '11',
+      '--part',
+      part,
+      ...ONE_THREAD,
+      '--out',
+      'parts',
+    );
     expect(code).toBe(0);
   }
   const files = readdirSync(join(directory, 'parts')).map((name) => join('parts', name));
@@ -134,7 +147,7 @@ test('merging the shards (--part) of a hunt gives the same results as running al
 });
 
 test('finds a violation in a scenario file, then shrinks, saves and replays it', async () => {
-  const hunt = await polder('hunt', '--scenario', 'broken.ts', '--seeds', '40', '--out', 'found');
+  const hunt = await polder('hunt', '--scenario', 'broken.ts', '--seeds', '40', '--out', 'found', ...ONE_THREAD);
   expect(hunt.code).toBe(1);
   expect(hunt.stdout).toMatch(/Seed \d+ violates the invariant ".+":/);
   expect(hunt.stdout).toContain('shrunk to a minimal trace');

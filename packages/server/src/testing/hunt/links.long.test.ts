@@ -11,7 +11,7 @@ test('among five members, 998 of the 1,024 patterns leave a majority connected',
   expect(listPatterns(5, 0)).toHaveLength(85);
 });
 
-const sweepCount = seedCount({ sample: 10, full: SWEEP.length });
+const sweepCount = seedCount({ sample: 5, full: SWEEP.length });
 const sweepSeeds = Array.from(
   { length: sweepCount },
   (_, index) => 1 + Math.floor((index * SWEEP.length) / sweepCount),
@@ -31,6 +31,6 @@ test.each([
   ['members serve, and histories are linearizable, while links break and flap', brokenLinks],
   ['members that pause, stall or crash cause no tunnel (T1)', soundLinks],
 ])('%s', async (_, scenario) => {
-  const { violations } = await run(scenario, { seeds: seedCount({ sample: 2, full: 20 }) });
+  const { violations } = await run(scenario, { seeds: seedCount({ sample: 1, full: 20 }) });
   expect(violations).toEqual([]);
 });

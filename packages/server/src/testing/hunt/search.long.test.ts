@@ -13,13 +13,13 @@ import {
 
 /** The campaign workflow runs the full counts on many machines. */
 test.each([
-  ['random faults', randomFaults, 4],
-  ['aimed faults (RI38 RI40 RI42)', aimedFaults, 4],
-  ['a diverged member (I6)', divergedMember, 3],
-  ['embedded state', embeddedState, 8],
-  ['lasting conditions', lastingConditions, 3],
-])('the shipped member keeps its promises in the scenario %s', async (_, scenario, sample) => {
-  const { violations } = await run(scenario, { seeds: seedCount({ sample, full: 5 * sample }) });
+  ['random faults', randomFaults, { sample: 2, full: 20 }],
+  ['aimed faults (RI38 RI40 RI42)', aimedFaults, { sample: 2, full: 20 }],
+  ['a diverged member (I6)', divergedMember, { sample: 2, full: 15 }],
+  ['embedded state', embeddedState, { sample: 6, full: 40 }],
+  ['lasting conditions', lastingConditions, { sample: 1, full: 15 }],
+])('the shipped member keeps its promises in the scenario %s', async (_, scenario, counts) => {
+  const { violations } = await run(scenario, { seeds: seedCount(counts) });
   expect(violations).toEqual([]);
 });
 
