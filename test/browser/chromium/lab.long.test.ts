@@ -155,6 +155,17 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.close();
   });
 
+  test('follows a link even if playback pauses before the browser reports the new address', async () => {
+    const page = await open();
+    await page.getByRole('button', { name: 'Pause' }).evaluate((button) => {
+      button.ownerDocument.location.hash = '#lessons';
+      button.click();
+    });
+    expect(await page.evaluate('location.hash')).toMatch(/^#lessons/);
+    await page.getByRole('link', { name: /Majorities/ }).waitFor();
+    await page.close();
+  });
+
   test.each(LAYOUTS)('is accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
     const page = await open(options);
     await page.keyboard.press('Space');

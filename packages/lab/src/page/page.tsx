@@ -27,7 +27,7 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
   useEffect(() => {
     const onHashChange = (): void => {
       // Ignores hash changes that the page made itself.
-      if (location.hash !== lastWrittenHash) batch(() => openAddress(run, viewId));
+      if (location.hash !== shownHash) batch(() => openAddress(run, viewId));
     };
     onHashChange();
     addEventListener('hashchange', onHashChange);
@@ -70,16 +70,20 @@ async function openFile(run: RunStore, file: File): Promise<void> {
   if (!location.hash.startsWith('#runs')) location.hash = '#runs';
 }
 
-let lastWrittenHash: string | null = null;
+/** The hash that the page has last opened or written. */
+let shownHash: string | null = null;
 
 function writeHash(address: string): void {
   // Leave a short link, such as #lessons/quorums/2, unchanged: it already identifies the state.
   if (location.hash.includes('/')) return;
-  lastWrittenHash = address;
+  // The user has followed a link, whose `hashchange` event is still to come.
+  if (location.hash !== shownHash) return;
   history.replaceState(null, '', address);
+  shownHash = location.hash;
 }
 
 function openAddress(run: RunStore, viewId: { value: string }): void {
+  shownHash = location.hash;
   try {
     const {
       view: id,
@@ -98,7 +102,6 @@ function openAddress(run: RunStore, viewId: { value: string }): void {
     else if (viewState === '') enterView(run, viewId.value, plan.setup);
     run.selection.value = selection;
     run.viewState.value = viewState;
-    lastWrittenHash = null;
   } catch (error) {
     run.openNewRun(run.setup.value);
     run.errorMessage.value = error instanceof Error ? error.message : String(error);
