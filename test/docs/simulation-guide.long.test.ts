@@ -4,6 +4,7 @@ import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { formatStory, formatTrace, type Trace } from '@polder/core/simulation';
+import { seedCount } from '@polder/test-support/seeds';
 import { readRepoFile, root } from '@polder/test-support/tree';
 import { narrateRun, record, replay, run, shrink } from '@polder/testing';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -131,7 +132,9 @@ test.each([
 test('a lock without fencing is found on a simulated cluster, and a guarded write repairs it', async () => {
   const [tickets = '', ticketsScenario = '', repair = ''] = extractBlocks('A service that uses Polder');
   const broken = await loadScenario('lock', { 'tickets.js': tickets, 'tickets.scenario.js': ticketsScenario });
-  const [found] = (await run(broken, { seeds: 50, onSeed: ({ violation }) => violation === null })).violations;
+  // The sample skips the seeds that are known to pass.
+  const from = seedCount({ sample: 8, full: 1 });
+  const [found] = (await run(broken, { from, seeds: 50, onSeed: ({ violation }) => violation === null })).violations;
   const seed = found?.seed ?? 0;
   expect(found?.rule).toBe('Unique');
   const story = formatStory((await narrateRun(broken, seed)).story, { members: 5, widthColumns: 2_000 });
