@@ -1,8 +1,9 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { directWorkload, type FaultSource, type RunReport, scenario, seconds } from '@polder/core/simulation';
+import type { NetworkConditions } from '@polder/core/simulator';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { record } from '../runner/run.ts';
+import { play } from '../runner/run.ts';
 import { type ProgramOptions, program } from './program.ts';
 
 interface RunOptions {
@@ -13,6 +14,8 @@ interface RunOptions {
   /** The source code of additional hosts, by host name. */
   readonly sources: Readonly<Record<string, string>>;
   readonly faults: readonly FaultSource[];
+  /** The conditions of the network from the start. */
+  readonly weather: NetworkConditions;
 }
 
 interface RunOutput {
@@ -32,6 +35,7 @@ export async function runProgram(
     mayStop = false,
     faults = [],
     sources = {},
+    weather,
     ...options
   }: Partial<ProgramOptions & RunOptions> = {},
 ): Promise<RunOutput> {
@@ -49,9 +53,10 @@ export async function runProgram(
     ...options,
   });
   const withoutClients = scenario({ replicas, faultPhaseUs, mayStop }).faults(...faults);
-  const report = await record(
+  const report = await play(
     options.operation === undefined ? withoutClients : withoutClients.workload(dummyWorkload),
     seed,
+    { record: true, onBegin: ({ simulation }) => weather && simulation.setNetworkConditions(weather) },
   );
   return { lines, report };
 }

@@ -15,6 +15,11 @@ const PROBES_MAX = { idle: 10, blocked: 900 };
 const RECEIVE_WINDOW_BYTES = 256 * 1_024;
 /** The maximum size of one read in Node. */
 const CHUNK_BYTES = 64 * 1_024;
+/**
+ * After a timeout, more unacknowledged data than this is retransmitted only once a probe has shown that it is lost. On a
+ * narrow link it is usually still queued, and copies would fill the link. Real TCP adapts its RTO instead.
+ */
+const MAX_BLIND_RETRANSMISSION_BYTES = 4 * 1_024;
 
 const EMPTY = new Uint8Array();
 
@@ -189,7 +194,8 @@ export class Connection {
     const hasSequenceNumber = segment.kind === 'synAck' || segment.kind === 'data' || segment.kind === 'fin';
     const unreadCount = this.#receiveQueue.length;
     if (hasSequenceNumber) this.#reassemble(segment);
-    if (segment.kind === 'probe') this.#sendControl('window');
+    if (segment.kind === 'probe') this.#sendControl('window', segment.sequence);
+    if (segment.kind === 'window') this.retransmit(segment.sequence);
     // The callbacks below run application code, which may throw.
     try {
       if (!this.isEstablished) {
@@ -286,9 +292,12 @@ export class Connection {
     if (this.#cancelRetransmit === null) this.#startRetransmitTimer();
   }
 
-  /** Sends a segment that is never retransmitted: an ACK, RST, probe or window update. */
-  #sendControl(kind: Segment['kind']): void {
-    if (!this.#isClosed) this.#transmit({ kind, sequence: 0, payload: EMPTY });
+  /**
+   * Sends a segment that is never retransmitted: an ACK, RST, probe or window update. A probe for lost data carries the
+   * next sequence number, and the window update that answers it repeats that number.
+   */
+  #sendControl(kind: Segment['kind'], sequence = 0): void {
+    if (!this.#isClosed) this.#transmit({ kind, sequence, payload: EMPTY });
   }
 
   #transmit(segment: OutgoingSegment): void {
@@ -308,14 +317,16 @@ export class Connection {
     this.#cancelRetransmit = this.#transport.setTimer(INITIAL_RTO_US * 2 ** this.#retransmissions, () => {
       if (this.#retransmissions++ === RETRANSMISSIONS_MAX[this.isEstablished ? 'open' : 'opening'])
         return this.#timeOut();
-      this.retransmit();
+      const unackedBytes = this.#unackedSegments.reduce((sum, { payload }) => sum + payload.length, 0);
+      if (unackedBytes > MAX_BLIND_RETRANSMISSION_BYTES) this.#sendControl('probe', this.#nextSequence);
+      else this.retransmit();
       this.#startRetransmitTimer();
     });
   }
 
-  /** Retransmits all unacknowledged segments. */
-  retransmit(): void {
-    for (const segment of this.#unackedSegments) this.#transmit(segment);
+  /** Retransmits the unacknowledged segments below a sequence number. */
+  retransmit(endSequence = this.#nextSequence): void {
+    for (const segment of this.#unackedSegments) if (segment.sequence < endSequence) this.#transmit(segment);
   }
 
   #scheduleProbe(afterUs: number): void {

@@ -1,5 +1,6 @@
 /** Tests TCP and HTTP as programs see them, while frames are lost, delayed, duplicated and reordered. */
 import { type FaultSource, network, partition, seconds } from '@polder/core/simulation';
+import { NORMAL_NETWORK } from '@polder/core/simulator';
 import { describe, expect, it } from 'vitest';
 import type { Host } from '../../runtime/host.ts';
 import { runProgram } from '../run-program.test-support.ts';
@@ -35,6 +36,23 @@ describe('a connection', () => {
     );
     expect(lines, JSON.stringify(report.violation)).toEqual(['2: the same']);
     expect(report.frames.lost + report.frames.duplicated).toBeGreaterThan(0);
+  });
+
+  it.each([
+    ['at the rate of a narrow link', { bytesPerSecond: 100_000 }, 5_000],
+    ['over a lossy link', { lossPerMillion: 100_000 }, 12_000],
+  ])('echoes large writes %s', async (_, conditions, maxMs) => {
+    const weather = { ...NORMAL_NETWORK, ...conditions };
+    const { lines } = await runProgram(
+      `${echoServerSource}
+      if (process.env.MEMBER === '2') {
+        const socket = connect(7, 'member-1');
+        for (let i = 0; i < 10; i++) socket.write(Buffer.alloc(30_000));
+        socket.end().resume().on('end', () => console.log(socket.bytesRead, performance.now() < ${maxMs}));
+      }`,
+      { members: 2, faultPhaseUs: seconds(12), weather },
+    );
+    expect(lines).toEqual(['2: 300000 true']);
   });
 
   it('fails if nothing listens on the port, or if the host name is unknown', async () => {
