@@ -1,8 +1,8 @@
 import type { Entry } from './replica.ts';
 
 /**
- * Maximum lag at which a learner may be promoted. The missing entries then fit in one message, so the new voter delays
- * commits by at most one round trip.
+ * Maximum lag at which a learner may be promoted. On a link that is not narrow, the missing entries then fit in one
+ * window, so the new voter delays commits by about one round trip.
  */
 const MAX_LAG_ENTRIES = 1024;
 const MAX_LAG_BYTES = 1024 * 1024;
@@ -17,7 +17,7 @@ export interface LeaderLog {
   slice(fromIndex: number, countMax: number, bytesMax: number): readonly Entry[];
 }
 
-/** Whether a single message, and no snapshot, suffices to bring a learner from `matchIndex` up to `commitIndex`. */
+/** Whether a small batch of entries, and no snapshot, suffices to bring a learner from `matchIndex` up to `commitIndex`. */
 export function isWithinOneMessage(matchIndex: number, commitIndex: number, log: LeaderLog): boolean {
   if (matchIndex === 0 || matchIndex + 1 < log.firstIndex) return false;
   return matchIndex + log.slice(matchIndex + 1, MAX_LAG_ENTRIES, MAX_LAG_BYTES).length >= commitIndex;

@@ -1,5 +1,5 @@
 /** Tests how a member tracks its pending proposals. A *boot* is one incarnation of the member. */
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { Proposals } from './proposals.ts';
 import type { Effect } from './replica.ts';
@@ -58,23 +58,75 @@ it('limits the total size of pending commands, but admits a single oversized com
   expect(rejectedIds).toEqual([2]);
 });
 
-it('a follower limits forwarded proposals in flight, and forwards more as they commit', () => {
-  const forwardedSequences: number[] = [];
-  const context = new ReplicaContext<SharedMessage>(1, DEFAULT_TIMING, {
-    put: (effect) => {
-      if (effect.type !== 'send' || effect.message.type !== 'forward') return;
-      forwardedSequences.push(...effect.message.proposals.map(({ origin }) => origin.sequence));
-    },
-  });
-  const proposals = new Proposals(context);
+describe('a follower with more proposals than its window holds', () => {
   const command = new Uint8Array(2 ** 20);
-  for (let sequence = 1; sequence <= 20; sequence++) proposals.add(sequence, command);
-  proposals.send(2, null);
-  expect(forwardedSequences).toHaveLength(8);
-  // The throttled proposals must not cause an immediate wake-up.
-  expect(proposals.deadlineUs(true)).toBeGreaterThan(context.nowUs);
-  const origin = { member: 1, boot: 0, sequence: 1, acknowledgedThrough: 0 };
-  proposals.onCommitted({ term: 1, index: 1, origin, command });
-  proposals.send(2, null);
-  expect(forwardedSequences).toHaveLength(9);
+
+  function setUp() {
+    const forwarded: number[] = [];
+    const rejected: string[] = [];
+    const context = new ReplicaContext<SharedMessage>(1, DEFAULT_TIMING, {
+      put: (effect) => {
+        if (effect.type === 'rejected') rejected.push(`${effect.id} ${effect.reason}`);
+        if (effect.type === 'send' && effect.message.type === 'forward')
+          forwarded.push(...effect.message.proposals.map(({ origin }) => origin.sequence));
+      },
+    });
+    const proposals = new Proposals(context);
+    const sendAt = (nowUs: number): number[] => {
+      context.nowUs = nowUs;
+      proposals.send(2, null);
+      return forwarded.splice(0);
+    };
+    const commit = (sequence: number) => {
+      const origin = { member: 1, boot: 0, sequence, acknowledgedThrough: 0 };
+      proposals.onCommitted({ term: 1, index: sequence, origin, command });
+    };
+    for (let sequence = 1; sequence <= 20; sequence++) proposals.add(sequence, command);
+    expect(sendAt(0)).toEqual([1]);
+    return { proposals, sendAt, commit, rejected };
+  }
+
+  it('forwards them in order, and more after each quick commit, up to 8 MiB', () => {
+    const { proposals, sendAt, commit } = setUp();
+    expect(proposals.deadlineUs(true), 'waiting proposals need no immediate wake-up').toBeGreaterThan(0);
+    commit(1);
+    expect(sendAt(0)).toEqual([2, 3, 4, 5]);
+    [2, 3, 4, 5].forEach(commit);
+    expect(sendAt(0)).toHaveLength(8);
+  });
+
+  it('retransmits a large proposal late, but at once to a new leader', () => {
+    const { proposals, sendAt } = setUp();
+    expect(sendAt(1_500_000)).toEqual([]);
+    proposals.retransmitAll();
+    expect(sendAt(1_500_000)).toEqual([1]);
+    expect(sendAt(3_000_000)).toEqual([1]);
+  });
+
+  it('lets a burst wait for three seconds, and later proposals for one', () => {
+    const { proposals, sendAt, rejected } = setUp();
+    sendAt(3_000_000);
+    proposals.add(21, command);
+    expect(rejected).toEqual([]);
+    sendAt(3_100_000);
+    expect(rejected.splice(0)).toHaveLength(19);
+    sendAt(4_100_000);
+    expect(rejected).toEqual(['21 Overloaded']);
+  });
+
+  it('withdraws only a proposal that it has not sent', () => {
+    const { proposals, sendAt, commit, rejected } = setUp();
+    for (const sequence of [1, 3]) proposals.withdraw(sequence);
+    expect(rejected).toEqual(['3 NotApplied']);
+    commit(1);
+    expect(sendAt(0)).toEqual([2, 4, 5, 6]);
+  });
+
+  it('sends an urgent proposal although both the window and the queue are full', () => {
+    const { proposals, sendAt, rejected } = setUp();
+    for (let sequence = 21; sequence <= 65; sequence++) proposals.add(sequence, command);
+    proposals.add(66, utf8('expiry'), true);
+    expect(rejected).toEqual(['65 Overloaded']);
+    expect(sendAt(0)).toEqual([66]);
+  });
 });

@@ -1,8 +1,21 @@
 import { assert } from '../base/assert.ts';
 import { equalBytes } from '../base/bytes.ts';
-import { bool, bytes, type FieldSerializer, list, map, record, SerializableState, varint } from './codecs.ts';
-import type { Entry, Origin } from './replica.ts';
+import {
+  bool,
+  bytes,
+  type FieldSerializer,
+  list,
+  map,
+  orNull,
+  record,
+  SerializableState,
+  varint,
+  varintOr,
+} from './codecs.ts';
+import { CongestionWindow } from './congestion-window.ts';
+import type { Entry, Origin, Rejection } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
+import { CHEAP_RETRANSMISSION_BYTES } from './retransmission-timer.ts';
 import type { SharedMessage } from './shared-message.ts';
 
 const MAX_PENDING = 8192;
@@ -11,7 +24,14 @@ const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 /** Maximum total size of commands in flight to the leader. The connection drops frames when its buffer overflows. */
 const MAX_IN_FLIGHT_BYTES = 8 * 1024 * 1024;
 const MAX_MESSAGE_PROPOSALS = 1024;
-const MAX_MESSAGE_BYTES = 1024 * 1024;
+/**
+ * Limits on the wait for the window, as parts of the proposal timeout. A burst gets time to drain. A queue that outlasts
+ * that time is overload, and from then on each proposal waits only briefly.
+ */
+const MAX_BURST_FRACTION = 0.6;
+const MAX_WAIT_FRACTION = 0.2;
+/** The send time of a proposal after a change of leader. No retransmission timer has this value. */
+const NEW_LEADER = 0;
 const STOP_ON_REUSED_BOOT = {
   type: 'stop',
   code: 'ReusedBoot',
@@ -24,12 +44,20 @@ export interface Proposal {
   readonly command: Uint8Array;
 }
 
+/** The moment at which a proposal was first sent. */
+interface Transmission {
+  readonly sentAtUs: number;
+  readonly flightBytes: number;
+  readonly committedBytes: number;
+}
+
 interface PendingProposal {
   readonly sequence: number;
   readonly command: Uint8Array;
   readonly deadlineUs: number;
-  /** Whether the proposal was forwarded or appended, in which case a timeout leaves its outcome unknown. */
-  wasSent: boolean;
+  readonly isUrgent: boolean;
+  /** Null until the proposal is forwarded or appended. From then on, a timeout leaves its outcome unknown. */
+  transmission: Transmission | null;
   /** When to send or retransmit the proposal. */
   nextSendUs: number;
 }
@@ -45,7 +73,8 @@ const pendingProposalCodec = record<PendingProposal>({
   sequence: varint,
   command: bytes,
   deadlineUs: varint,
-  wasSent: bool,
+  isUrgent: bool,
+  transmission: orNull(record<Transmission>({ sentAtUs: varint, flightBytes: varint, committedBytes: varint })),
   nextSendUs: varint,
 });
 const committedProposalCodec = record<CommittedProposal>({ sequence: varint, index: varint, deadlineUs: varint });
@@ -62,33 +91,47 @@ export class Proposals extends SerializableState {
   /** Committed proposals that are not applied yet, sorted by index. */
   #awaitingApply: CommittedProposal[] = [];
   #highestSequence = 0;
+  readonly #window: CongestionWindow;
+  /** Size of the pending commands that were sent. */
+  #flightBytes = 0;
+  /** Size of all members' commands that were committed since this member started. */
+  #committedBytes = 0;
+  /** Since when proposals have been waiting for the window, or null if none is. */
+  #throttledSinceUs: number | null = null;
+  #isForwarding = false;
 
   constructor(context: ReplicaContext<SharedMessage>) {
     super();
     this.#context = context;
+    // A forwarded proposal queues twice, as an entry and as a commit index. With one target, the leader's clients would
+    // crowd out the followers'.
+    this.#window = new CongestionWindow(context, MAX_IN_FLIGHT_BYTES, () => (this.#isForwarding ? 1 : 1 / 2));
   }
 
-  add(sequence: number, command: Uint8Array): void {
+  add(sequence: number, command: Uint8Array, isUrgent = false): void {
     const { nowUs, timing } = this.#context;
     assert(sequence > this.#highestSequence, 'sequence numbers increase');
     this.#highestSequence = sequence;
     const isFull = this.#pendingBytes > 0 && this.#pendingBytes + command.length > MAX_PENDING_BYTES;
-    if (isFull || this.#pending.size >= MAX_PENDING) return this.#context.reject(sequence, 'Overloaded');
+    if (!isUrgent && (isFull || this.#pending.size >= MAX_PENDING)) return this.#context.reject(sequence, 'Overloaded');
     this.#pendingBytes += command.length;
     const deadlineUs = nowUs + timing.proposalTimeoutUs;
-    this.#pending.set(sequence, { sequence, command, deadlineUs, wasSent: false, nextSendUs: nowUs });
+    this.#pending.set(sequence, { sequence, command, deadlineUs, isUrgent, transmission: null, nextSendUs: nowUs });
   }
 
   /**
    * Sends the proposals that are due. A leader passes `append`, which adds a proposal to the log, or returns false if
    * the leader is too busy. A follower passes null, and the proposals are forwarded to `leader`. Forwarded proposals
-   * are retransmitted after an election timeout, in case the message is lost or the leader fails.
+   * are retransmitted, in case the message is lost or the leader fails.
    */
   send(leader: number, append: ((proposal: Proposal) => boolean) | null): void {
-    if (leader === 0 || this.#pending.size === 0) return;
+    if (leader === 0 || this.#pending.size === 0) {
+      this.#throttledSinceUs = null;
+      return;
+    }
     const { member, boot, nowUs, timing } = this.#context;
-    const dueProposals: PendingProposal[] = [];
-    for (const pending of this.#pending.values()) if (pending.nextSendUs <= nowUs) dueProposals.push(pending);
+    this.#isForwarding = append === null;
+    const dueProposals = this.#takeDue();
     if (dueProposals.length === 0) return;
     const acknowledgedThrough = this.#acknowledgedThrough();
     const toProposal = ({ sequence, command }: PendingProposal): Proposal => {
@@ -96,34 +139,78 @@ export class Proposals extends SerializableState {
       return { origin, command };
     };
     if (append === null) {
-      let availableBytes = MAX_IN_FLIGHT_BYTES - this.#inFlightBytes();
-      const firstOverLimit = dueProposals.findIndex(({ command }) => (availableBytes -= command.length) < 0);
-      // A command above the limit is sent alone.
-      const isSentAlone = firstOverLimit === 0 && this.#inFlightBytes() === 0;
-      if (firstOverLimit !== -1) dueProposals.length = isSentAlone ? 1 : firstOverLimit;
-      for (const proposals of splitIntoMessages(dueProposals.map(toProposal)))
+      for (const proposals of splitIntoMessages(dueProposals.map(toProposal), this.#window.messageBytes))
         this.#context.send(leader, { type: 'forward', proposals });
-      for (const pending of dueProposals) markSent(pending, nowUs + timing.electionTimeoutUs);
+      for (const pending of dueProposals) this.#markSent(pending, nowUs + timing.electionTimeoutUs);
       return;
     }
     for (const pending of dueProposals) {
       if (!append(toProposal(pending))) return;
       // No retransmission timer is needed: the proposal is in this member's log, so only a leader change can lose it.
-      markSent(pending, Number.MAX_SAFE_INTEGER);
+      this.#markSent(pending, Number.MAX_SAFE_INTEGER);
     }
   }
 
-  /** Total size of the forwarded commands that are still in flight. */
-  #inFlightBytes(): number {
-    let bytes = 0;
-    for (const { wasSent, nextSendUs, command } of this.#pending.values())
-      if (wasSent && nextSendUs > this.#context.nowUs) bytes += command.length;
-    return bytes;
+  /** Returns the retransmissions, and the new proposals that fit into the window. Rejects those that waited too long. */
+  #takeDue(): PendingProposal[] {
+    const { nowUs, timing } = this.#context;
+    const throttledSinceUs = this.#throttledSinceUs ?? nowUs;
+    const isOverloaded = nowUs - throttledSinceUs > MAX_BURST_FRACTION * timing.proposalTimeoutUs;
+    const minDeadlineUs = isOverloaded ? nowUs + (1 - MAX_WAIT_FRACTION) * timing.proposalTimeoutUs : 0;
+    const due: PendingProposal[] = [];
+    let freeBytes = this.#window.bytes - this.#flightBytes;
+    this.#throttledSinceUs = null;
+    for (const pending of this.#pending.values()) {
+      if (pending.transmission !== null) {
+        if (pending.nextSendUs > nowUs) continue;
+        if (pending.nextSendUs !== NEW_LEADER && this.#mayBeQueued(pending.transmission))
+          pending.nextSendUs = nowUs + timing.heartbeatUs;
+        else due.push(pending);
+      } else if (freeBytes > 0 || pending.isUrgent) {
+        freeBytes -= pending.command.length;
+        due.push(pending);
+      } else {
+        this.#throttledSinceUs = throttledSinceUs;
+        if (pending.deadlineUs < minDeadlineUs) this.#reject(pending, 'Overloaded');
+      }
+    }
+    return due;
   }
 
-  #remove({ sequence, command }: PendingProposal): void {
+  /** Whether load explains that a proposal is not committed yet. A copy would then only lengthen the queue. */
+  #mayBeQueued(transmission: Transmission): boolean {
+    const isOverdue = this.#context.nowUs - transmission.sentAtUs >= 3 * this.#window.targetDelayUs;
+    return !isOverdue && this.#getLoadSince(transmission) > CHEAP_RETRANSMISSION_BYTES;
+  }
+
+  /** Later proposals count too, because they delay the message that announces a commit. */
+  #getLoadSince({ committedBytes }: Transmission): number {
+    return this.#committedBytes - committedBytes + this.#flightBytes;
+  }
+
+  #markSent(pending: PendingProposal, retransmitAtUs: number): void {
+    pending.nextSendUs = retransmitAtUs;
+    if (pending.transmission !== null) return;
+    this.#flightBytes += pending.command.length;
+    const sentAtUs = this.#context.nowUs;
+    pending.transmission = { sentAtUs, flightBytes: this.#flightBytes, committedBytes: this.#committedBytes };
+  }
+
+  /** Rejects a proposal whose caller has left, unless it was already sent. */
+  withdraw(sequence: number): void {
+    const pending = this.#pending.get(sequence);
+    if (pending?.transmission === null) this.#reject(pending, 'NotApplied');
+  }
+
+  #reject(pending: PendingProposal, reason: Rejection): void {
+    this.#remove(pending);
+    this.#context.reject(pending.sequence, reason);
+  }
+
+  #remove({ sequence, command, transmission }: PendingProposal): void {
     this.#pending.delete(sequence);
     this.#pendingBytes -= command.length;
+    if (transmission !== null) this.#flightBytes -= command.length;
   }
 
   /** The sequence number up to which all proposals have a final outcome. */
@@ -134,7 +221,8 @@ export class Proposals extends SerializableState {
 
   /** Schedules all proposals for retransmission, because the leader has changed. */
   retransmitAll(): void {
-    for (const pending of this.#pending.values()) pending.nextSendUs = 0;
+    for (const pending of this.#pending.values()) pending.nextSendUs = NEW_LEADER;
+    this.#throttledSinceUs = null;
   }
 
   /**
@@ -142,6 +230,7 @@ export class Proposals extends SerializableState {
    * member.
    */
   onCommitted({ origin, index, command }: Entry): void {
+    this.#committedBytes += command.length;
     if (origin?.member !== this.#context.member || origin.boot !== this.#context.boot) return;
     const { sequence } = origin;
     const pending = this.#pending.get(sequence);
@@ -153,6 +242,10 @@ export class Proposals extends SerializableState {
     if (pending === undefined) return;
     this.#remove(pending);
     this.#awaitingApply.push({ sequence, index, deadlineUs: pending.deadlineUs });
+    if (pending.transmission === null) return;
+    const { sentAtUs, flightBytes } = pending.transmission;
+    const otherBytes = this.#getLoadSince(pending.transmission) - command.length;
+    this.#window.onAcknowledged({ sentAtUs, bytes: command.length, flightBytes, otherBytes });
   }
 
   onApplied(index: number): void {
@@ -171,8 +264,8 @@ export class Proposals extends SerializableState {
     const { nowUs } = this.#context;
     const expired = [...this.#pending.values()].filter((pending) => pending.deadlineUs <= untilUs);
     for (const pending of expired) {
-      this.#remove(pending);
-      this.#context.reject(pending.sequence, pending.wasSent ? 'Unknown' : 'NoLeader');
+      if (pending.transmission !== null) this.#window.onTimeout();
+      this.#reject(pending, pending.transmission === null ? 'NoLeader' : 'Unknown');
     }
     const unapplied = this.#awaitingApply.filter(({ deadlineUs }) => deadlineUs <= nowUs);
     if (unapplied.length > 0) this.#awaitingApply = this.#awaitingApply.filter(({ deadlineUs }) => deadlineUs > nowUs);
@@ -201,10 +294,9 @@ export class Proposals extends SerializableState {
   /** Returns when the next timer is due. `canForward` is true if another member is known to be the leader. */
   deadlineUs(canForward: boolean): number {
     let deadline = Number.POSITIVE_INFINITY;
-    // Proposals held back by the in-flight limit are sent when an earlier one commits, not by a timer.
-    const isThrottled = canForward && this.#pendingBytes > MAX_IN_FLIGHT_BYTES && this.#inFlightBytes() > 0;
     for (const pending of this.#pending.values()) {
-      const needsSendTimer = canForward && !(isThrottled && pending.nextSendUs <= this.#context.nowUs);
+      // Proposals that wait for the window need no timer: each commit and each heartbeat leads to a `send`.
+      const needsSendTimer = canForward && (pending.transmission !== null || this.#throttledSinceUs === null);
       deadline = Math.min(deadline, pending.deadlineUs, needsSendTimer ? pending.nextSendUs : deadline);
     }
     for (const { deadlineUs } of this.#awaitingApply) deadline = Math.min(deadline, deadlineUs);
@@ -216,21 +308,22 @@ export class Proposals extends SerializableState {
     this.#highestSequence = field(varint, this.#highestSequence);
     this.#pending = field(map(varint, pendingProposalCodec), this.#pending);
     this.#pendingBytes = [...this.#pending.values()].reduce((sum, { command }) => sum + command.length, 0);
+    this.#flightBytes = field(varint, this.#flightBytes);
+    this.#committedBytes = field(varint, this.#committedBytes);
+    this.#throttledSinceUs = field(varintOr(null), this.#throttledSinceUs);
+    this.#isForwarding = field(bool, this.#isForwarding);
+    this.#window.serializeFields(field);
     this.#awaitingApply = field(list(committedProposalCodec), this.#awaitingApply);
   }
 }
 
-function markSent(pending: PendingProposal, retransmitAtUs: number): void {
-  pending.wasSent = true;
-  pending.nextSendUs = retransmitAtUs;
-}
-
 /** Splits proposals into messages, limiting each message's proposal count and byte size. */
-function splitIntoMessages(proposals: readonly Proposal[]): Proposal[][] {
+function splitIntoMessages(proposals: readonly Proposal[], maxBytes: number): Proposal[][] {
   const messages: Proposal[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
   for (const proposal of proposals) {
-    const isFull = bytes >= MAX_MESSAGE_BYTES || (messages.at(-1)?.length ?? 0) >= MAX_MESSAGE_PROPOSALS;
+    const isFull =
+      bytes + proposal.command.length > maxBytes || (messages.at(-1)?.length ?? 0) >= MAX_MESSAGE_PROPOSALS;
     if (isFull) {
       messages.push([]);
       bytes = 0;

@@ -149,9 +149,10 @@ export class Reads extends SerializableState {
       }
     }
     const { confirmedRound } = leader;
-    const confirmed = this.#unconfirmedReads.filter((read) => read.round !== null && read.round <= confirmedRound);
+    const isConfirmed = ({ round }: UnconfirmedRead): boolean => round !== null && round <= confirmedRound;
+    const confirmed = this.#unconfirmedReads.filter(isConfirmed);
     if (confirmed.length === 0) return;
-    this.#unconfirmedReads = this.#unconfirmedReads.filter((read) => !confirmed.includes(read));
+    this.#unconfirmedReads = this.#unconfirmedReads.filter((read) => !isConfirmed(read));
     for (const { from, boot, id, readIndex } of confirmed) {
       if (from !== this.#context.member)
         this.#context.send(from, { type: 'readIndexReply', boot, batch: id, index: readIndex });

@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts';
-import { type FieldSerializer, SerializableState, varint } from './codecs.ts';
+import { type FieldSerializer, SerializableState, varint, varintOr } from './codecs.ts';
 import type { Effect, LogRecord, Outbox, Rejection, WriteSequenceNumber } from './replica.ts';
 import type { Timing } from './timing.ts';
 
@@ -14,6 +14,9 @@ export class ReplicaContext<Message> extends SerializableState {
   /** The highest index that this member knows to be committed. */
   commitIndex = 0;
   #lastWriteSeq: WriteSequenceNumber = 0;
+  /** When the current write to the log began, or null if all records are durable. */
+  #syncStartUs: number | null = null;
+  #lastSyncUs = 0;
 
   constructor(member: number, timing: Timing, outbox: Outbox<Message>) {
     super();
@@ -35,6 +38,15 @@ export class ReplicaContext<Message> extends SerializableState {
     return this.#lastWriteSeq;
   }
 
+  /** How long this member's latest write to the log took, or the current one if that has taken longer. */
+  get syncUs(): number {
+    return Math.max(this.#lastSyncUs, this.#currentSyncUs);
+  }
+
+  get #currentSyncUs(): number {
+    return this.#nowUs - (this.#syncStartUs ?? this.#nowUs);
+  }
+
   emit(effect: Effect<Message>): void {
     this.#outbox.put(effect);
   }
@@ -45,12 +57,15 @@ export class ReplicaContext<Message> extends SerializableState {
    */
   persist(record: LogRecord): WriteSequenceNumber {
     this.#lastWriteSeq++;
+    this.#syncStartUs ??= this.#nowUs;
     this.emit({ type: 'persist', mark: this.#lastWriteSeq, record });
     return this.#lastWriteSeq;
   }
 
-  checkPersisted(writeSeq: WriteSequenceNumber): void {
+  onPersisted(writeSeq: WriteSequenceNumber): void {
     assert(writeSeq <= this.#lastWriteSeq, 'only requested writes are persisted');
+    this.#lastSyncUs = this.#currentSyncUs;
+    this.#syncStartUs = writeSeq < this.#lastWriteSeq ? this.#nowUs : null;
   }
 
   send(to: number, message: Message, barrier: WriteSequenceNumber = 0): void {
@@ -74,5 +89,7 @@ export class ReplicaContext<Message> extends SerializableState {
     this.boot = field(varint, this.boot);
     this.commitIndex = field(varint, this.commitIndex);
     this.#lastWriteSeq = field(varint, this.#lastWriteSeq);
+    this.#syncStartUs = field(varintOr(null), this.#syncStartUs);
+    this.#lastSyncUs = field(varint, this.#lastSyncUs);
   }
 }

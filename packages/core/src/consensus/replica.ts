@@ -133,6 +133,8 @@ export type ReplicaCommand =
   | { readonly type: 'transferLeadership'; readonly to: number }
   /** Rejects all requests that are waiting for the leader or a majority, as if they had timed out. */
   | { readonly type: 'giveUp' }
+  /** Rejects a proposal whose caller has left, unless it was already sent. */
+  | { readonly type: 'withdraw'; readonly id: number }
   /** The operator's override: treats a suspect log as complete (suspect-log.ts). */
   | { readonly type: 'trustLog' }
   /** Rejects all proposals, including committed ones, because this member cannot apply them. */
@@ -170,7 +172,13 @@ export type ReplicaEvent<Message> =
       readonly cluster?: number | undefined;
       readonly message: Message;
     }
-  | { readonly type: 'propose'; readonly id: number; readonly command: Uint8Array }
+  | {
+      readonly type: 'propose';
+      readonly id: number;
+      readonly command: Uint8Array;
+      /** Exempts the proposal from the limits on clients' proposals. Its proposer must limit such proposals itself. */
+      readonly isUrgent?: boolean;
+    }
   | { readonly type: 'read'; readonly id: number }
   | { readonly type: 'control'; readonly command: ReplicaCommand }
   /** Changes the membership, which only the leader can do. The result is a `changed` or `rejected` effect. */

@@ -15,7 +15,6 @@ describe('large data that a peer has not acknowledged', () => {
   it('is omitted from retransmitted Raft probes, and sent once the peer responds', () => {
     const leader = new RaftHarness().leadAndCommit();
     leader.propose(1, LARGE_COMMAND);
-    leader.propose(2);
     leader.confirmPersisted();
     const conflict = {
       type: 'conflict',
@@ -25,14 +24,14 @@ describe('large data that a peer has not acknowledged', () => {
       hintTerm: 0,
       hintIndex: 2,
     } as const;
-    expect(filterSendEffects(leader.receive(3, conflict), 'append', 3)[0]?.message.entries).toHaveLength(2);
+    expect(filterSendEffects(leader.receive(3, conflict), 'append', 3)[0]?.message.entries).toHaveLength(1);
     const retransmittedCount = sumOverHeartbeats(() => {
       leader.receiveAck(2);
       return filterSendEffects(leader.advanceClock(HEARTBEAT_US), 'append', 3).flatMap(({ message }) => message.entries)
         .length;
     });
     expect(retransmittedCount).toBe(0);
-    expect(filterSendEffects(leader.receiveAck(3, 1), 'append', 3)[0]?.message.entries).toHaveLength(2);
+    expect(filterSendEffects(leader.receiveAck(3, 1), 'append', 3)[0]?.message.entries).toHaveLength(1);
   });
 
   it('is retransmitted by a Paxos leader only while the peer responds', () => {

@@ -1,15 +1,25 @@
-import { type FieldSerializer, list, record, SerializableState, varint } from './codecs.ts';
+import { type FieldSerializer, list, record, SerializableState, varint, varintOr } from './codecs.ts';
+import { CongestionWindow, type WindowContext } from './congestion-window.ts';
 import type { Entry } from './replica.ts';
 
 const MAX_IN_FLIGHT_MESSAGES = 64;
 const MAX_IN_FLIGHT_BYTES = 4 * 1024 * 1024;
+/** A read at a follower waits behind the queue twice. */
+const QUEUE_FRACTION = 1 / 2;
 
 interface InFlightMessage {
   readonly lastIndex: number;
   readonly bytes: number;
+  readonly aheadBytes: number;
+  readonly sentAtUs: number;
 }
 
-const inFlightMessageCodec = record<InFlightMessage>({ lastIndex: varint, bytes: varint });
+const inFlightMessageCodec = record<InFlightMessage>({
+  lastIndex: varint,
+  bytes: varint,
+  aheadBytes: varint,
+  sentAtUs: varint,
+});
 
 export function commandBytes(entries: readonly Pick<Entry, 'command'>[]): number {
   return entries.reduce((sum, entry) => sum + entry.command.length, 0);
@@ -19,6 +29,16 @@ export function commandBytes(entries: readonly Pick<Entry, 'command'>[]): number
 export class SendWindow extends SerializableState {
   #inFlight: InFlightMessage[] = [];
   #bytes = 0;
+  /** After a rewind, when the oldest entry was first sent. Its acknowledgement may be for that copy. */
+  #firstSentAtUs: number | null = null;
+  readonly #context: WindowContext;
+  readonly congestion: CongestionWindow;
+
+  constructor(context: WindowContext) {
+    super();
+    this.#context = context;
+    this.congestion = new CongestionWindow(context, MAX_IN_FLIGHT_BYTES, () => QUEUE_FRACTION);
+  }
 
   get isEmpty(): boolean {
     return this.#inFlight.length === 0;
@@ -29,18 +49,29 @@ export class SendWindow extends SerializableState {
   }
 
   get isOpen(): boolean {
-    return this.#inFlight.length < MAX_IN_FLIGHT_MESSAGES && this.#bytes < MAX_IN_FLIGHT_BYTES;
+    return this.#inFlight.length < MAX_IN_FLIGHT_MESSAGES && this.#bytes < this.congestion.bytes;
   }
 
   onSent(lastIndex: number, bytes: number): void {
-    this.#inFlight.push({ lastIndex, bytes });
+    const sentAtUs = this.#firstSentAtUs ?? this.#context.nowUs;
+    this.#firstSentAtUs = null;
+    this.#inFlight.push({ lastIndex, bytes, aheadBytes: this.#bytes, sentAtUs });
     this.#bytes += bytes;
   }
 
   onAcknowledged(index: number): void {
     while (this.#inFlight[0] !== undefined && this.#inFlight[0].lastIndex <= index) {
-      this.#bytes -= this.#inFlight.shift()?.bytes ?? 0;
+      const { bytes, aheadBytes, sentAtUs } = this.#inFlight[0];
+      this.#inFlight.shift();
+      this.#bytes -= bytes;
+      this.congestion.onAcknowledged({ sentAtUs, bytes, flightBytes: aheadBytes + bytes, otherBytes: aheadBytes });
     }
+  }
+
+  /** Forgets the messages in flight, because their entries will be retransmitted. */
+  rewind(): void {
+    this.#firstSentAtUs = this.#inFlight[0]?.sentAtUs ?? null;
+    this.clear();
   }
 
   clear(): void {
@@ -52,5 +83,7 @@ export class SendWindow extends SerializableState {
   serializeFields(field: FieldSerializer): void {
     this.#inFlight = field(list(inFlightMessageCodec), this.#inFlight);
     this.#bytes = field(varint, this.#bytes);
+    this.#firstSentAtUs = field(varintOr(null), this.#firstSentAtUs);
+    this.congestion.serializeFields(field);
   }
 }

@@ -172,6 +172,11 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
     return id;
   }
 
+  /** Rejects a proposal whose caller has left, unless it was already sent. */
+  withdraw(id: number): void {
+    this.#inbox.push({ type: 'control', command: { type: 'withdraw', id } });
+  }
+
   /**
    * Starts a linearizable read, and returns the request id for `clients.onRead`. With a null query, the caller reads
    * the state itself after `clients.onCurrent`.
@@ -319,7 +324,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
       this.#stateKeeper.isRepairing ? { ...status, role: 'follower' } : status,
       stateMachine,
     );
-    for (const command of commands) this.#step({ type: 'propose', id: this.#nextRequestId++, command });
+    for (const command of commands) this.#step({ type: 'propose', id: this.#nextRequestId++, command, isUrgent: true });
   }
 
   #onInput(input: Input<Query>): void {
@@ -338,6 +343,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
       case 'read':
         if (this.#stateKeeper.isRepairing) return rejectEarly(input, this.#options.clients);
         this.#requests.addRead(input.id, input.query);
+        if (this.#requests.hasTooManyReads) return this.#requests.reject(input.id, 'Overloaded');
         return this.#step({ type: 'read', id: input.id });
       case 'change':
         this.#requests.addMembershipChange(input.id);

@@ -3,6 +3,8 @@ import { type FieldSerializer, list, map, record, set, varint } from '../consens
 import type { Codec, Rejection } from '../consensus/replica.ts';
 import type { ClientPort } from './options.ts';
 
+const MAX_READS = 65_536;
+
 /** A read that can be answered once `index` is applied. */
 interface ReadyRead {
   readonly id: number;
@@ -25,6 +27,10 @@ export class PendingRequests<Result, Query, Answer> {
   /** A null query is a read barrier: the client is only notified (`onCurrent`) once the state is up to date. */
   addRead(id: number, query: Query | null): void {
     this.#queries.set(id, query);
+  }
+
+  get hasTooManyReads(): boolean {
+    return this.#queries.size > MAX_READS;
   }
 
   addMembershipChange(id: number): void {

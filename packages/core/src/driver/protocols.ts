@@ -16,8 +16,10 @@ import { PbftDriver } from './pbft/driver.ts';
 /** A driver with its message type erased. Only the protocol needs that type. */
 export type AnyDriver<Result, Query, Answer> = Omit<
   Pick<Driver<never, Result, Query, Answer>, keyof Driver<never, Result, Query, Answer>>,
-  'save' | 'load' | 'snapshotSoon'
+  'save' | 'load' | 'snapshotSoon' | 'withdraw'
 > & {
+  /** Rejects a proposal that was not sent yet. Absent for PBFT. */
+  readonly withdraw?: (id: number) => void;
   /** Requests an early snapshot. Absent for PBFT, which takes checkpoints only at agreed sequence numbers. */
   readonly snapshotSoon?: () => void;
 };

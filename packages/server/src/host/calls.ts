@@ -6,10 +6,10 @@ import type { CallObserver } from '../metrics/requests.ts';
 
 /** Options shared by all blocking operations. */
 export interface CallOptions {
-  /** When aborted, the call stops waiting and fails with `Aborted`. The operation itself is not cancelled. */
+  /** When aborted, the call stops waiting and fails with `Aborted`. The operation may still take effect. */
   readonly signal?: AbortSignal;
   /**
-   * After this time, the call stops waiting and fails with `Timeout`. The operation itself is not cancelled. The
+   * After this time, the call stops waiting and fails with `Timeout`. The operation may still take effect. The
    * timeout in the member's `timing` option also applies.
    */
   readonly timeoutMs?: number;
@@ -36,6 +36,13 @@ interface PendingCall<Value> {
   readonly cleanup: (() => void) | null;
 }
 
+interface CallHooks {
+  /** Maps each error before the caller gets it. */
+  readonly convertError?: (error: OperationError) => OperationError;
+  /** Called when a caller has stopped waiting, because of its signal or its timeout. */
+  readonly onAbandoned?: (id: number) => void;
+}
+
 /**
  * Holds a promise for each call in flight, and settles it when the consensus driver reports the call's outcome. The
  * promise is rejected earlier on abort, on timeout, or when the member stops.
@@ -44,17 +51,12 @@ export class PendingCalls<Value> {
   readonly #clock: Clock;
   readonly #calls = new PendingMap<number, PendingCall<Value>>();
   readonly #observer: CallObserver<Value>;
-  readonly #convertError: (error: OperationError) => OperationError;
+  readonly #hooks: CallHooks;
 
-  /** `convertError` maps each error before the caller gets it. */
-  constructor(
-    clock: Clock,
-    observer: CallObserver<Value>,
-    convertError: (error: OperationError) => OperationError = (error) => error,
-  ) {
+  constructor(clock: Clock, observer: CallObserver<Value>, hooks: CallHooks = {}) {
     this.#clock = clock;
     this.#observer = observer;
-    this.#convertError = convertError;
+    this.#hooks = hooks;
   }
 
   /**
@@ -64,10 +66,15 @@ export class PendingCalls<Value> {
   wait<Result = Value>(id: number, options: CallOptions, convert?: (value: Value) => Result): Promise<Result> {
     return new Promise((resolve, reject) => {
       const hasDeadline = options.signal !== undefined || options.timeoutMs !== undefined;
-      const cleanup = hasDeadline ? setDeadline(this.#clock, options, (error) => this.fail(id, error)) : null;
+      const cleanup = hasDeadline ? setDeadline(this.#clock, options, (error) => this.#abandon(id, error)) : null;
       this.#observer.onStarted(id);
       this.#calls.set(id, { resolve: resolve as PendingCall<Value>['resolve'], reject, convert, cleanup });
     });
+  }
+
+  #abandon(id: number, error: OperationError): void {
+    this.fail(id, error);
+    this.#hooks.onAbandoned?.(id);
   }
 
   has(id: number): boolean {
@@ -90,7 +97,7 @@ export class PendingCalls<Value> {
     const call = this.#take(id);
     if (call === undefined) return;
     this.#observer.onFailed(id, error.code);
-    call.reject(this.#convertError(error));
+    call.reject(this.#hooks.convertError?.(error) ?? error);
   }
 
   failAll(createError: () => OperationError): void {

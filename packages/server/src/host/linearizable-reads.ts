@@ -29,7 +29,7 @@ export class LinearizableReads {
 
   constructor(clock: Clock, observer: CallObserver<WithPosition<unknown>>) {
     this.#clock = clock;
-    this.#calls = new PendingCalls(clock, observer, asReadError);
+    this.#calls = new PendingCalls(clock, observer, { convertError: asReadError });
   }
 
   /** Resolves with the result of `read`, which is executed after `confirm(id)` has been called. */

@@ -53,6 +53,8 @@ export class Requests<Result, Query, Answer> {
     this.#proposals = new PendingCalls<WithPosition<Result>>(
       options.clock,
       telemetry.requests.createObserver('proposal'),
+      // This needs no tick of its own, because only a tick sends proposals.
+      { onAbandoned: (id) => driver.withdraw?.(id) },
     );
     this.#reads = new LinearizableReads(options.clock, telemetry.requests.createObserver('read'));
     this.#waiters = new Waiters(options.clock);

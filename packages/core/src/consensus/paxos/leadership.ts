@@ -16,7 +16,6 @@ import type { PaxosRules, QuorumPurpose } from './rules.ts';
 import type { Slots } from './slots.ts';
 
 const MAX_ACCEPT_ENTRIES = 1024;
-const MAX_ACCEPT_BYTES = 1024 * 1024;
 /** Limits on proposals that are not chosen yet. */
 const MAX_PENDING_ENTRIES = 64 * 1024;
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
@@ -35,8 +34,6 @@ export interface LeadershipOptions {
   /** Proposes a configuration. Returns its index. */
   readonly propose: (configuration: Configuration) => number;
 }
-
-const PROGRESS_CODEC = objectCodec(() => new Progress(0, 0));
 
 /**
  * The leader's state for phase 2 of one ballot ("Paxos Made Simple" §2.2, §3). It covers the whole log after the prefix
@@ -65,11 +62,7 @@ export class Leadership extends SerializableState implements ReadLeader {
   #configurationRound = NO_REPLY + 1;
   /** Request ID of the membership change in progress, or 0 if there is none. */
   #changeId = 0;
-  #cachedAccept: {
-    readonly message: MessageOf<'accept'>;
-    readonly fromIndex: number;
-    readonly lastIndex: number;
-  } | null = null;
+  #cachedAccept: MessageOf<'accept'> | null = null;
 
   constructor(options: LeadershipOptions) {
     super();
@@ -87,7 +80,8 @@ export class Leadership extends SerializableState implements ReadLeader {
     const { membership } = this.#options;
     for (const member of this.#memberBits.keys()) if (!membership.has(member)) this.#untrackMember(member);
     for (const peer of membership.otherMembers) {
-      if (!this.#progress.has(peer)) this.#progress.set(peer, new Progress(peer, this.#context.commitIndex));
+      if (!this.#progress.has(peer))
+        this.#progress.set(peer, new Progress(this.#context, peer, this.#context.commitIndex));
     }
     for (const member of membership.ids)
       if (!this.#memberBits.has(member)) this.#memberBits.set(member, this.#findFreeBit());
@@ -158,28 +152,26 @@ export class Leadership extends SerializableState implements ReadLeader {
       this.#snapshotSender.start(peer);
       return false;
     }
-    const message = this.#buildAccept(nextIndex);
+    const message = this.#buildAccept(progress);
     progress.onSent(nextIndex + message.entries.length - 1, commandBytes(message.entries), this.#context.nowUs);
     this.#sendTo(progress, message);
     return true;
   }
 
   /** Returns the same object for all peers that need the same message, so that it is encoded once. */
-  #buildAccept(fromIndex: number): MessageOf<'accept'> {
+  #buildAccept({ nextIndex, maxMessageBytes }: Progress): MessageOf<'accept'> {
     const chosenIndex = this.#context.commitIndex;
     const { slots, ballot } = this.#options;
-    const { lastIndex } = slots;
+    const entries = slots.slice(nextIndex, MAX_ACCEPT_ENTRIES, maxMessageBytes);
     const cached = this.#cachedAccept;
     const isCacheHit =
-      cached?.fromIndex === fromIndex &&
-      cached.lastIndex === lastIndex &&
-      cached.message.chosenIndex === chosenIndex &&
-      cached.message.round === this.round;
-    if (isCacheHit) return cached.message;
-    const entries = slots.slice(fromIndex, MAX_ACCEPT_ENTRIES, MAX_ACCEPT_BYTES);
-    const message = { type: 'accept', ballot, entries, chosenIndex, round: this.round } as const;
-    this.#cachedAccept = { message, fromIndex, lastIndex };
-    return message;
+      cached?.entries[0]?.index === nextIndex &&
+      cached.entries.length === entries.length &&
+      cached.chosenIndex === chosenIndex &&
+      cached.round === this.round;
+    if (isCacheHit) return cached;
+    this.#cachedAccept = { type: 'accept', ballot, entries, chosenIndex, round: this.round };
+    return this.#cachedAccept;
   }
 
   #sendHeartbeat(progress: Progress, round: number): void {
@@ -425,7 +417,8 @@ export class Leadership extends SerializableState implements ReadLeader {
     this.#changeId = field(varint, this.#changeId);
     this.#memberBits = field(map(varint, varint), this.#memberBits);
     this.#acceptedBy = field(map(varint, varint), this.#acceptedBy);
-    this.#progress = field(map(varint, PROGRESS_CODEC), this.#progress);
+    const progressCodec = objectCodec(() => new Progress(this.#context, 0, 0));
+    this.#progress = field(map(varint, progressCodec), this.#progress);
     this.#snapshotSender.serializeFields(field);
     this.lease.serializeFields(field);
   }

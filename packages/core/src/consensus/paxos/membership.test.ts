@@ -121,9 +121,11 @@ describe('a membership change', () => {
 
   it('is rejected if the promoted learner lacks a few large entries (PI18)', () => {
     const leader = createReconfigurableLeader();
-    for (let id = 1; id <= 3; id++) leader.propose(id, 'x'.repeat(700_000));
-    leader.confirmPersisted();
-    leader.receiveAck(2);
+    for (let id = 1; id <= 3; id++) {
+      leader.propose(id, 'x'.repeat(700_000));
+      leader.confirmPersisted();
+      leader.receiveAck(2);
+    }
     const promote = (id: number) => effectsOfType(requestChange(leader, [{ type: 'promote', id: 4 }], id), 'rejected');
     expect(promote(50)).toMatchObject([{ reason: 'LearnerBehind' }]);
     leader.receiveAck(4, leader.lastIndex - 1);

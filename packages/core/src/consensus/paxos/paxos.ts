@@ -149,7 +149,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
       case 'receive':
         return this.#onReceive(event);
       case 'propose':
-        return this.#proposals.add(event.id, event.command);
+        return this.#proposals.add(event.id, event.command, event.isUrgent);
       case 'read':
         return this.#reads.add(event.id);
       case 'control':
@@ -188,6 +188,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
       this.#suspectLog.trust();
       return this.#election.onLogTrusted();
     }
+    if (command.type === 'withdraw') return this.#proposals.withdraw(command.id);
     if (command.type === 'abandonProposals') return this.#proposals.abandon();
     this.#proposals.expire(Number.POSITIVE_INFINITY);
     this.#reads.expire(Number.POSITIVE_INFINITY);
@@ -583,7 +584,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
   }
 
   #onPersisted(writeSeq: WriteSequenceNumber): void {
-    this.#context.checkPersisted(writeSeq);
+    this.#context.onPersisted(writeSeq);
     this.#suspectLog.durableWriteSeq = writeSeq;
     this.#leadership?.onPersisted(writeSeq);
     this.#registration.onPersisted(writeSeq);

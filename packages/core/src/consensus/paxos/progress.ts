@@ -1,4 +1,5 @@
 import { bool, type FieldSerializer, SerializableState, varint } from '../codecs.ts';
+import { NEGLIGIBLE_BYTES, type WindowContext } from '../congestion-window.ts';
 import { RetransmissionTimer } from '../retransmission-timer.ts';
 import { SendWindow } from '../window.ts';
 
@@ -21,12 +22,13 @@ export class Progress extends SerializableState {
   #lastReportedIndex = 0;
   /** Replies to heartbeat rounds below this one are ignored, because the peer may have lost entries since. */
   minTrustedRound = 0;
-  readonly #window = new SendWindow();
+  readonly #window: SendWindow;
   /** Restarts when the peer makes progress, and when sending begins. */
   readonly retransmitTimer = new RetransmissionTimer(0);
 
-  constructor(peer: number, assumedIndex: number) {
+  constructor(context: WindowContext, peer: number, assumedIndex: number) {
     super();
+    this.#window = new SendWindow(context);
     this.peer = peer;
     this.#assumedMatchIndex = assumedIndex;
     this.nextIndex = assumedIndex + 1;
@@ -34,6 +36,10 @@ export class Progress extends SerializableState {
 
   get isWindowOpen(): boolean {
     return this.#window.isOpen;
+  }
+
+  get maxMessageBytes(): number {
+    return this.#window.congestion.messageBytes;
   }
 
   onSent(lastIndex: number, bytes: number, nowUs: number): void {
@@ -63,10 +69,13 @@ export class Progress extends SerializableState {
   rewindIfStalled(nowUs: number, stallTimeoutUs: number): boolean {
     const hasRegressed = this.#lastReportedIndex < this.matchIndex;
     const isStalled = !this.#window.isEmpty || hasRegressed;
-    if (!isStalled || !this.retransmitTimer.hasExpired(nowUs, stallTimeoutUs, this.#window.bytes)) return false;
+    const { bytes, congestion } = this.#window;
+    // The entries, or their acknowledgements, may be waiting in a queue that copies would lengthen.
+    const timeoutUs = Math.max(stallTimeoutUs, bytes > NEGLIGIBLE_BYTES ? 2 * congestion.targetDelayUs : 0);
+    if (!isStalled || !this.retransmitTimer.hasExpired(nowUs, timeoutUs, bytes)) return false;
     this.matchIndex = Math.min(this.matchIndex, this.#lastReportedIndex);
     this.nextIndex = this.matchIndex + 1;
-    this.#window.clear();
+    this.#window.rewind();
     return hasRegressed;
   }
 

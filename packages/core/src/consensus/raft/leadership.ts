@@ -18,7 +18,6 @@ import type { RaftLog } from './raft-log.ts';
 import type { RaftOptions, RaftRules } from './rules.ts';
 
 const MAX_APPEND_ENTRIES = 1024;
-const MAX_APPEND_BYTES = 1024 * 1024;
 const MAX_UNCOMMITTED_BYTES = 64 * 1024 * 1024;
 /**
  * A new commit index is piggybacked on the next message. If there is no such message within
@@ -43,7 +42,6 @@ interface Round {
 }
 
 const roundCodec = record<Round>({ round: varint, sentAtUs: varint });
-const progressCodec = objectCodec(() => new Progress(0, 1));
 
 /**
  * The rules for "Leaders" in Figure 2 of the Raft paper. An instance lives from winning an election until stepping
@@ -64,11 +62,7 @@ export class Leadership extends SerializableState implements ReadLeader {
   /**
    * The most recent AppendEntries message. The same object is sent to several peers, so that it is encoded only once.
    */
-  #cachedAppend: {
-    readonly message: MessageOf<'append'>;
-    readonly lastIndex: number;
-    readonly withEntries: boolean;
-  } | null = null;
+  #cachedAppend: MessageOf<'append'> | null = null;
   /** The current heartbeat round. Replies from a majority confirm that this member led when the round began. */
   round = NO_REPLY + 1;
   #quorumDeadlineUs = 0;
@@ -110,7 +104,10 @@ export class Leadership extends SerializableState implements ReadLeader {
     const previousProgress = this.#progress;
     this.#progress = new Map();
     for (const peer of this.#membership.otherMembers) {
-      this.#progress.set(peer, previousProgress.get(peer) ?? new Progress(peer, this.#log.lastIndex + 1));
+      this.#progress.set(
+        peer,
+        previousProgress.get(peer) ?? new Progress(this.#context, peer, this.#log.lastIndex + 1),
+      );
     }
     for (const peer of previousProgress.keys()) if (!this.#progress.has(peer)) this.#snapshotSender.end(peer);
     if (!this.#progress.has(this.#transferTarget)) this.#transferTarget = 0;
@@ -219,7 +216,8 @@ export class Leadership extends SerializableState implements ReadLeader {
    */
   #isCheapProbe({ nextIndex }: Progress): boolean {
     if (nextIndex < this.#log.firstIndex) return true;
-    return commandBytes(this.#log.slice(nextIndex, MAX_APPEND_ENTRIES, MAX_APPEND_BYTES)) <= CHEAP_RETRANSMISSION_BYTES;
+    const entries = this.#log.slice(nextIndex, MAX_APPEND_ENTRIES, Number.POSITIVE_INFINITY);
+    return commandBytes(entries) <= CHEAP_RETRANSMISSION_BYTES;
   }
 
   #sendAppend(progress: Progress, withEntries: boolean, round: number = this.round): void {
@@ -236,8 +234,11 @@ export class Leadership extends SerializableState implements ReadLeader {
       previousIndex = 0;
       previousTerm = 0;
     }
-    const message = this.#buildAppend({ previousIndex, previousTerm, round }, withEntries && canReplicate);
-    const { entries } = message;
+    const entries =
+      withEntries && canReplicate
+        ? this.#log.slice(previousIndex + 1, MAX_APPEND_ENTRIES, progress.maxMessageBytes)
+        : [];
+    const message = this.#buildAppend({ previousIndex, previousTerm, entries, round });
     const last = entries.at(-1);
     if (progress.state === 'probe') progress.isProbeInFlight = true;
     else if (last !== undefined) progress.onSent(last.index, commandBytes(entries));
@@ -249,26 +250,18 @@ export class Leadership extends SerializableState implements ReadLeader {
     this.#context.send(progress.peer, message);
   }
 
-  #buildAppend(
-    { previousIndex, previousTerm, round }: Pick<MessageOf<'append'>, 'previousIndex' | 'previousTerm' | 'round'>,
-    withEntries: boolean,
-  ): MessageOf<'append'> {
+  #buildAppend(fields: Omit<MessageOf<'append'>, 'type' | 'term' | 'commitIndex'>): MessageOf<'append'> {
+    const { previousIndex, previousTerm, entries, round } = fields;
     const { commitIndex } = this.#context;
-    const { lastIndex } = this.#log;
     const cached = this.#cachedAppend;
     const isCacheHit =
-      cached !== null &&
-      cached.lastIndex === lastIndex &&
-      cached.withEntries === withEntries &&
-      cached.message.previousIndex === previousIndex &&
-      cached.message.commitIndex === commitIndex &&
-      cached.message.round === round;
-    if (isCacheHit) return cached.message;
-    const entries = withEntries ? this.#log.slice(previousIndex + 1, MAX_APPEND_ENTRIES, MAX_APPEND_BYTES) : [];
-    const term = this.#term;
-    const message = { type: 'append', term, previousIndex, previousTerm, entries, commitIndex, round } as const;
-    this.#cachedAppend = { message, lastIndex, withEntries };
-    return message;
+      cached?.previousIndex === previousIndex &&
+      cached.entries.length === entries.length &&
+      cached.commitIndex === commitIndex &&
+      cached.round === round;
+    if (isCacheHit) return cached;
+    this.#cachedAppend = { type: 'append', term: this.#term, previousIndex, previousTerm, entries, commitIndex, round };
+    return this.#cachedAppend;
   }
 
   /** "If successful: update nextIndex and matchIndex for follower" (§5.3). */
@@ -543,6 +536,7 @@ export class Leadership extends SerializableState implements ReadLeader {
     this.#hasSentTimeoutNow = field(bool, this.#hasSentTimeoutNow);
     this.#leaseUntilUs = field(varint, this.#leaseUntilUs);
     this.#unackedRounds = field(list(roundCodec), this.#unackedRounds);
+    const progressCodec = objectCodec(() => new Progress(this.#context, 0, 1));
     this.#progress = field(map(varint, progressCodec), this.#progress);
     this.#snapshotSender.serializeFields(field);
   }

@@ -117,8 +117,10 @@ describe('a membership change', () => {
 
   it('does not promote a learner that lacks a few large entries (RI40)', () => {
     const leader = leaderWithLearners(4);
-    for (let id = 1; id <= 3; id++) leader.propose(1000 + id, 'x'.repeat(700_000));
-    persistAndAck(leader, 2, 3);
+    for (let id = 1; id <= 3; id++) {
+      leader.propose(1000 + id, 'x'.repeat(700_000));
+      persistAndAck(leader, 2, 3);
+    }
     requestChange(leader, 1, { type: 'promote', id: 4 });
     expect(changeOutcome(leader, 1)).toBe('LearnerBehind');
     leader.receive(4, { type: 'appended', term: leader.term, round: 1, matchIndex: leader.lastIndex - 1 });

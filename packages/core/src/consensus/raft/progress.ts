@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { bool, type FieldSerializer, oneOf, SerializableState, varint } from '../codecs.ts';
+import type { WindowContext } from '../congestion-window.ts';
 import { SendWindow } from '../window.ts';
 
 const STALL_HEARTBEATS = 10;
@@ -35,16 +36,21 @@ export class Progress extends SerializableState {
   lossCheckRound = 0;
   /** Acknowledgements from rounds before this one are ignored, because the peer has since lost entries. */
   minTrustedRound = 0;
-  readonly #window = new SendWindow();
+  readonly #window: SendWindow;
 
-  constructor(peer: number, nextIndex: number) {
+  constructor(context: WindowContext, peer: number, nextIndex: number) {
     super();
+    this.#window = new SendWindow(context);
     this.peer = peer;
     this.nextIndex = nextIndex;
   }
 
   get isWindowOpen(): boolean {
     return this.#window.isOpen;
+  }
+
+  get maxMessageBytes(): number {
+    return this.#window.congestion.messageBytes;
   }
 
   onSent(lastIndex: number, bytes: number): void {

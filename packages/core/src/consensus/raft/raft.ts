@@ -151,7 +151,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
       case 'receive':
         return this.#onReceive(event);
       case 'propose':
-        return this.#proposals.add(event.id, event.command);
+        return this.#proposals.add(event.id, event.command, event.isUrgent);
       case 'read':
         return this.#reads.add(event.id);
       case 'control':
@@ -188,6 +188,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
   #onCommand(command: ReplicaCommand): void {
     if (command.type === 'transferLeadership') return this.#leadership?.startTransfer(command.to);
     if (command.type === 'trustLog') return this.#suspectLog.trust();
+    if (command.type === 'withdraw') return this.#proposals.withdraw(command.id);
     if (command.type === 'abandonProposals') return this.#proposals.abandon();
     this.#proposals.expire(Number.POSITIVE_INFINITY);
     this.#reads.expire(Number.POSITIVE_INFINITY);
@@ -467,7 +468,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
   }
 
   #onPersisted(writeSeq: WriteSequenceNumber): void {
-    this.#context.checkPersisted(writeSeq);
+    this.#context.onPersisted(writeSeq);
     this.#suspectLog.durableWriteSeq = writeSeq;
     this.#log.onPersisted(writeSeq);
     this.#registration.onPersisted(writeSeq);

@@ -38,6 +38,18 @@ describe('a command', () => {
     await expect(proposal).rejects.toMatchObject({ code: 'InvalidRequest', outcome: 'notApplied' });
   });
 
+  test('is not executed if its caller leaves before it is sent', async () => {
+    const member = await startEcho();
+    await member.propose([]);
+    const { lastIndex } = member.status();
+    const controller = new AbortController();
+    const proposal = member.propose([], { signal: controller.signal });
+    controller.abort();
+    await expect(proposal).rejects.toMatchObject({ code: 'Aborted' });
+    await member.propose([]);
+    expect(member.status().lastIndex).toBe(lastIndex + 1);
+  });
+
   test('ignores mutations made after the call to propose, even while it waits for capacity', async () => {
     const member = await startEcho();
     // Reach the member's limit on pending proposals.

@@ -91,6 +91,16 @@ it('when the proposal queue is full, commands are rejected unless they set waitF
   expect(outcomes).not.toContain('TooManyRequests');
 });
 
+it('a member serves 65,536 concurrent linearizable reads, and rejects further ones', async () => {
+  const member = await startLengthCounter();
+  await member.propose('text');
+  const reads = await Promise.allSettled(Array.from({ length: 65_537 }, () => member.read(() => 0)));
+  expect(reads.filter(({ status }) => status === 'rejected')).toMatchObject([
+    { reason: { code: 'TooManyRequests', outcome: 'notApplied' } },
+  ]);
+  expect(await member.read(() => 1)).toBe(1);
+});
+
 it('snapshots are taken at the configured interval', async () => {
   const dataDirectory = temporaryDirectory();
   const member = await startLengthCounter({ dataDirectory, snapshots: { everyEntries: 10 } });

@@ -518,6 +518,7 @@ function describeConditions(conditions: NetworkConditions): string {
   addPercentage(conditions.corruptPerMillion, 'are damaged');
   addPercentage(conditions.spikePerMillion, `come ${Math.round(conditions.spikeUs / 1_000)} ms late`);
   if (JSON.stringify(conditions.latency) !== JSON.stringify(NORMAL_NETWORK.latency)) parts.push('frames are slow');
-  if (conditions.bytesPerSecond > 0) parts.push(`links carry ${conditions.bytesPerSecond} bytes a second`);
+  const links = conditions.narrowMember === undefined ? 'links' : `the links of member ${conditions.narrowMember}`;
+  if (conditions.bytesPerSecond > 0) parts.push(`${links} carry ${conditions.bytesPerSecond} bytes a second`);
   return parts.length === 0 ? 'the network is back to normal' : parts.join(', ');
 }

@@ -39,6 +39,8 @@ export interface NetworkConditions {
   readonly spikeUs: number;
   /** Bandwidth of each link in each direction; 0 for no limit. */
   readonly bytesPerSecond: number;
+  /** If set, `bytesPerSecond` limits only the links from and to this member. */
+  readonly narrowMember?: number;
 }
 
 /** The latency within one data centre. */
@@ -327,10 +329,10 @@ export class SimulatedNetwork extends SerializableState {
     flow: number,
     ordinal: number,
   ): number {
-    const { latency, spikePerMillion, spikeUs, bytesPerSecond } = this.#conditions;
+    const { latency, spikePerMillion, spikeUs, bytesPerSecond, narrowMember = from } = this.#conditions;
     let delayUs = sampleUs(latency ?? this.#options.calm, from, to, this.#random.uint32At(randomStream, flow, ordinal));
     if (this.#shouldInject(STREAM_IDS.networkSpike, flow, ordinal, spikePerMillion)) delayUs += spikeUs;
-    if (bytesPerSecond === 0) return delayUs;
+    if (bytesPerSecond === 0 || (narrowMember !== from && narrowMember !== to)) return delayUs;
     const link = this.#linkIndex(from, to);
     const transmitUs = Math.ceil((frame.length * 1_000_000) / bytesPerSecond);
     const freeAtUs = Math.max(this.#linkFreeAtUs[link] as number, nowUs) + transmitUs;

@@ -1,0 +1,57 @@
+import { describe, expect, it } from 'vitest';
+import { type Conditions, type Load, LoadedCluster } from './load.test-support.ts';
+
+const NARROW = { bytesPerSecond: 100_000 };
+const OVERLOAD = { valueBytes: 8_000, perSecond: 40, seconds: 10 };
+const LIGHT_LOAD = { valueBytes: 10, perSecond: 3, seconds: 1 };
+
+const listOutcomes = (calls: readonly { outcome: string }[]) => [...new Set(calls.map(({ outcome }) => outcome))];
+const getWorstUs = (calls: readonly { latencyUs: number }[]) => Math.max(...calls.map(({ latencyUs }) => latencyUs));
+
+describe.each(['raft', 'paxos'] as const)('%s', (protocol) => {
+  it.each<[string, Conditions, Partial<Load>]>([
+    ['at all members', NARROW, {}],
+    ['at the leader', NARROW, { at: [0] }],
+    ['at one follower', NARROW, { at: [1] }],
+    ['at both followers', NARROW, { at: [1, 2], perSecond: 60, seconds: 20 }],
+    ['with small values', NARROW, { valueBytes: 500, perSecond: 400 }],
+    ['on distant links', { ...NARROW, roundTripUs: 100_000, syncUs: 20_000 }, {}],
+  ])('keeps its rate, its leader and its reads under overload %s', (_, conditions, overrides) => {
+    const cluster = new LoadedCluster(protocol, conditions);
+    const load = { ...OVERLOAD, ...overrides };
+    const { writes, reads, elapsedUs, entries, elections } = cluster.offer(load);
+    const applied = writes.filter(({ outcome }) => outcome === 'applied').length;
+    expect(listOutcomes(writes)).toEqual(['applied', 'Overloaded']);
+    expect(listOutcomes(reads)).toEqual(['answer']);
+    expect((applied * load.valueBytes) / (elapsedUs / 1e6)).toBeGreaterThan(0.8 * NARROW.bytesPerSecond);
+    expect({ entries, elections }).toEqual({ entries: applied, elections: 0 });
+    cluster.cluster.run(1_000_000);
+    expect(getWorstUs(cluster.offer(LIGHT_LOAD).writes)).toBeLessThan(300_000);
+  });
+
+  it('does not slow down for one follower with narrow links', () => {
+    const { writes } = new LoadedCluster(protocol, { ...NARROW, narrow: 2 }).offer({ ...OVERLOAD, at: [0, 1] });
+    expect(listOutcomes(writes)).toEqual(['applied']);
+    expect(getWorstUs(writes)).toBe(20_000);
+  });
+
+  it.each<[string, Conditions, number]>([
+    ['in one data centre', {}, 20_000],
+    ['with a round trip of 300 ms', { roundTripUs: 300_000 }, 620_000],
+    ['with syncs of 900 ms', { syncUs: 900_000 }, 1_820_000],
+  ])('does not hold back a burst of large values %s', (_, conditions, unthrottledUs) => {
+    const cluster = new LoadedCluster(protocol, conditions);
+    cluster.offer(LIGHT_LOAD);
+    const { writes, entries } = cluster.offer({ valueBytes: 65_536, perSecond: 1_500, seconds: 0.02 });
+    expect(listOutcomes(writes)).toEqual(['applied']);
+    expect(entries).toBe(writes.length);
+    expect(getWorstUs(writes)).toBeLessThanOrEqual(unthrottledUs);
+  });
+
+  it('learns of a long round trip from large values alone', () => {
+    const cluster = new LoadedCluster(protocol, { roundTripUs: 300_000 });
+    const { writes } = cluster.offer({ valueBytes: 65_536, perSecond: 30, seconds: 6 });
+    expect(listOutcomes(writes)).toEqual(['applied']);
+    expect(getWorstUs(writes.slice(-30))).toBe(620_000);
+  });
+});
