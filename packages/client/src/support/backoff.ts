@@ -18,6 +18,8 @@ export function backoffDelayMs(policy: BackoffPolicy, retries: number, random: n
   return Math.min(maxMs, initialMs * 2 ** retries) * (min + random * (max - min));
 }
 
+const OVERLOAD_POLICY: BackoffPolicy = { initialMs: 200, maxMs: 2_000 };
+
 /** The backoff state of one retry loop. */
 export class Backoff {
   /** Retries since the last reset. */
@@ -33,6 +35,15 @@ export class Backoff {
   /** Counts a retry and returns its delay without sleeping, so that the caller can first check a deadline. */
   nextDelayMs(): number {
     return backoffDelayMs(this.#policy, this.retries++, this.#clock.random());
+  }
+
+  /**
+   * Like `nextDelayMs`, after a member took `attemptMs` to reject a call as `TooManyRequests`. Retries add to the
+   * overload, so they are few. Returns Infinity unless another attempt has time to queue as long, and then to commit.
+   */
+  nextOverloadDelayMs(attemptMs: number, remainingMs: number): number {
+    const delayMs = backoffDelayMs(OVERLOAD_POLICY, this.retries++, this.#clock.random());
+    return delayMs + 3 * attemptMs < remainingMs ? delayMs : Number.POSITIVE_INFINITY;
   }
 
   /** Sleeps for the next delay. The arguments are those of `Clock.sleep`. */

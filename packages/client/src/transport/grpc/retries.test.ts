@@ -13,7 +13,7 @@ const EMPTY_BYTES = new Uint8Array(0);
 const LONG_TIMEOUT = { timeout: '60s' };
 const NO_DELAYS: Clock = { ...systemClock, sleep: async () => undefined };
 
-function createSender(respond: (request: Uint8Array) => Promise<Uint8Array>) {
+function createSender(respond: (request: Uint8Array) => Promise<Uint8Array>, clock = NO_DELAYS) {
   const counts = { sent: 0, failovers: 0 };
   const connection: Connection = {
     call: (_, request) => {
@@ -31,7 +31,7 @@ function createSender(respond: (request: Uint8Array) => Promise<Uint8Array>) {
     failOver: () => void counts.failovers++,
     close: () => undefined,
   };
-  return { calls: new RequestSender(connections, NO_DELAYS, new AbortController().signal), counts };
+  return { calls: new RequestSender(connections, clock, new AbortController().signal), counts };
 }
 
 describe('a write', () => {
@@ -50,6 +50,26 @@ describe('a write', () => {
     expect(await calls.call('write', '/a/b', EMPTY_BYTES, LONG_TIMEOUT)).toEqual(Uint8Array.of(7));
     expect(counts).toEqual({ sent: 3, failovers: 0 });
   });
+
+  test.each([
+    [0, 5],
+    [1_000, 2],
+    [3_000, 1],
+  ])(
+    'that an overloaded member rejects after %i ms is sent %i times, and its outcome is known',
+    async (waitMs, sent) => {
+      let nowMs = 0;
+      const sleep = async (ms: number) => void (nowMs += ms);
+      const clock = { ...systemClock, sleep, monotonicMs: () => nowMs, random: () => 0.5 };
+      const { calls, counts } = createSender(async () => {
+        await sleep(waitMs);
+        throw new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: too many requests');
+      }, clock);
+      const error = await failureOf(calls.call('write', '/a/b', EMPTY_BYTES, {}));
+      expect(error).toMatchObject({ code: 'TooManyRequests', outcome: 'notApplied' });
+      expect(counts).toEqual({ sent, failovers: 0 });
+    },
+  );
 
   test('rethrows an unexpected transport error without a retry', async () => {
     const bug = new TypeError('not a function');

@@ -173,8 +173,12 @@ class MemberTransport implements Transport {
         const error = toClientError(cause, type);
         const isRetryable =
           error.outcome === 'notApplied' && (error.code === 'NoLeader' || error.code === 'TooManyRequests');
-        const waitMs = backoff.nextDelayMs();
-        if (!isRetryable || startedAt.elapsedMs() + waitMs >= timeoutMs) throw error;
+        const leftMs = timeoutMs - startedAt.elapsedMs();
+        const waitMs =
+          error.code === 'TooManyRequests'
+            ? backoff.nextOverloadDelayMs(remainingMs - leftMs, leftMs)
+            : backoff.nextDelayMs();
+        if (!isRetryable || waitMs >= leftMs) throw error;
         await this.#clock.sleep(waitMs, signal);
       }
     }

@@ -112,8 +112,8 @@ class Call {
         (await this.withDeadline((signal) => this.#connections.getConnection(signal)));
       this.#throwIfAbortedOrTimedOut('notApplied');
       trace?.onAttempt(connection.endpoint);
+      const options = { timeoutMs: this.#remainingMs(), signal: this.#signal, metadata: trace?.metadata };
       try {
-        const options = { timeoutMs: this.#remainingMs(), signal: this.#signal, metadata: trace?.metadata };
         return await connection.call(method, message, options, this.#type === 'read');
       } catch (error) {
         const failure = classifyOrRethrow(error);
@@ -123,7 +123,7 @@ class Call {
         this.#throwIfAbortedOrTimedOut(outcome);
         if (failure.code === 'NoSpace') this.#leaveFullMember(connection, failure);
         if (outcome === 'unknown' || failure.remedy === 'none') throw toClientError(failure, outcome, error);
-        await this.#prepareRetry(connection, failure, error);
+        await this.#prepareRetry(connection, failure, error, options.timeoutMs - this.#remainingMs());
       }
     }
   }
@@ -136,7 +136,7 @@ class Call {
     this.#connections.failOver(connection, text);
   }
 
-  async #prepareRetry(connection: Connection, failure: Failure, cause: unknown): Promise<void> {
+  async #prepareRetry(connection: Connection, failure: Failure, cause: unknown, attemptMs: number): Promise<void> {
     this.#lastFailure = failure;
     if (failure.remedy === 'newLogin') {
       // The next attempt logs in again.
@@ -149,7 +149,10 @@ class Call {
       this.#backoff.retries++;
       return;
     }
-    const delayMs = this.#backoff.nextDelayMs();
+    const delayMs =
+      failure.remedy === 'laterAttempt'
+        ? this.#backoff.nextOverloadDelayMs(attemptMs, this.#remainingMs())
+        : this.#backoff.nextDelayMs();
     // Give up while the outcome is still known. A write sent just before the timeout would have an unknown outcome.
     if (this.#remainingMs() < 2 * delayMs) throw this.#timeoutError('notApplied');
     await this.#clock.sleep(delayMs, this.#signal);
