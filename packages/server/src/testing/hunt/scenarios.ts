@@ -24,6 +24,7 @@ import { HOSTS, SERVICE_COUNT } from './hosts.ts';
 import { beginIncident, chooseIncident, strikeSnapshot } from './incidents.ts';
 import { beginPattern, beginRandomCuts, LINKED_MEMBERS, LinkOracle, SWEEP } from './link-oracle.ts';
 import { Oracle } from './oracle.ts';
+import { OverloadOracle } from './overload-oracle.ts';
 import { ProgressOracle } from './progress-oracle.ts';
 import { drawFeatures, RECIPES } from './store-config.ts';
 import { StoreOracle } from './store-oracle.ts';
@@ -258,6 +259,23 @@ export const soundLinks = linkScenario(
   (seed) => ({ config: drawProtocol(seed), begin: () => true }),
   { timeScaleUs: seconds(2) },
 ).faults(swarm(pause(), freeze(), crash(), blackout(), disk.stall()));
+
+// ── overload ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+const overloadedMembers = await program(locate('overload-program.ts'), { members: 3, operation: () => null });
+
+export function createOverload(overrides = {}) {
+  // The start, three tries of five seconds, and the recovery.
+  const faultPhaseUs = seconds((overrides.seconds ?? 60) + 30);
+  const create = (simulation) => new OverloadOracle(simulation, { faultPhaseUs, overrides });
+  const options = { name: 'overload', faultPhaseUs, ...WITHOUT_ROUNDS };
+  return withOracle(overloadedMembers, create, options).eventually('the recovery was judged', {
+    withinUs: seconds(1),
+    holds: () => findOracle().phase === 'done',
+  });
+}
+
+export const overload = createOverload();
 
 // ── embedded state machines ─────────────────────────────────────────────────────────────────────────────────────────
 

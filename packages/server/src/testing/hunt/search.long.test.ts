@@ -5,6 +5,7 @@ import {
   aimedFaults,
   createAimedFaults,
   createDivergedMember,
+  createOverload,
   divergedMember,
   embeddedState,
   lastingConditions,
@@ -21,6 +22,14 @@ test.each([
 ])('the shipped member keeps its promises in the scenario %s', async (_, scenario, counts) => {
   const { violations } = await run(scenario, { seeds: seedCount(counts) });
   expect(violations).toEqual([]);
+});
+
+test.each([
+  { consensus: 'raft', bytesPerSecond: 100_000, valueBytes: 8_000 },
+  { consensus: 'paxos', bytesPerSecond: 1_250_000, valueBytes: 50_000 },
+])('$consensus keeps its rate, its leader and its locks on full links of $bytesPerSecond B/s', async (config) => {
+  const scenario = createOverload({ ...config, factor: 2, clients: 'all', seconds: 15 });
+  expect((await run(scenario, { seeds: seedCount({ sample: 1, full: 5 }) })).violations).toEqual([]);
 });
 
 test('a seed replays identically', async () => {

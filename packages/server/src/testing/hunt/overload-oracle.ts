@@ -1,0 +1,123 @@
+/** Narrows the links, lets clients offer more than they carry, and judges the cluster meanwhile and afterwards. */
+import { NORMAL_NETWORK } from '@polder/core/simulator';
+import { Oracle } from './oracle.ts';
+
+const SECOND_US = 1_000_000;
+const POLL_US = 100_000;
+const RECOVERY_US = 10 * SECOND_US;
+const MEMBERS = [1, 2, 3];
+const LINKS = [
+  { bytesPerSecond: 100_000, valueBytes: 8_000 },
+  { bytesPerSecond: 1_250_000, valueBytes: 50_000 },
+];
+
+export class OverloadOracle extends Oracle {
+  members = {};
+  /** One of `start`, `overload`, `drain`, `rest`, `probe` and `done`, in this order. */
+  phase = 'start';
+  openCalls = 0;
+  /** The members that have served promptly after the overload. */
+  recovered = new Set();
+  #startUs = 0;
+  #startStatus = null;
+  #writers = [];
+  #narrowMember;
+  #expiredAfterUs = null;
+  #counts = { applied: 0, appliedInTime: 0, notApplied: 0, unknown: 0 };
+
+  /** `overrides` replace parts of the configuration that the seed draws. */
+  constructor(simulation, { faultPhaseUs, overrides }) {
+    super(simulation, { faultPhaseUs });
+    this.config = {
+      seconds: 60,
+      consensus: this.pick(['raft', 'paxos']),
+      ...this.pick(LINKS),
+      factor: this.pick([2, 5, 10]),
+      clients: this.pick(['all', 'all', 'all', 'leader', 'follower', 'followers', 'wide']),
+      burstMs: this.pick([20, 20, 100, 500]),
+      ...overrides,
+    };
+    // Simulated HTTP/2 is too slow for more. Both clients retry by the same rule.
+    this.config.usesGrpc ??= this.config.factor * this.config.bytesPerSecond <= 200_000;
+    this.note(JSON.stringify(this.config));
+    this.onLog = (member, { code, msg }) => code === 'LinkBroken' && this.failAt(member, 'No needless tunnel', msg);
+    this.#poll();
+  }
+
+  fail(rule, sentence) {
+    super.fail(rule, `${sentence}, with ${JSON.stringify(this.config)}`);
+  }
+
+  /** If only one member has narrow links, nothing is promised to its clients. */
+  failAt(member, rule, sentence) {
+    if (member !== this.#narrowMember) this.fail(rule, `m${member}: ${sentence}`);
+  }
+
+  /** How many writes per second the links carry. */
+  get #capacity() {
+    return this.config.bytesPerSecond / this.config.valueBytes;
+  }
+
+  countDueWrites(member) {
+    if (this.phase !== 'overload' || !this.#writers.includes(member)) return 0;
+    return (((this.nowUs - this.#startUs) / SECOND_US) * this.config.factor * this.#capacity) / this.#writers.length;
+  }
+
+  onWrite(error) {
+    this.#counts[error?.outcome ?? 'applied']++;
+    if (error === null && this.phase === 'overload') this.#counts.appliedInTime++;
+  }
+
+  onLeasesExpired() {
+    this.#expiredAfterUs ??= this.nowUs - this.#startUs;
+  }
+
+  #poll() {
+    if (this.phase === 'start' && MEMBERS.every((member) => member in this.members)) this.#begin();
+    if (this.phase === 'drain' && this.openCalls === 0) return this.#rest();
+    this.after(POLL_US, () => this.#poll());
+  }
+
+  #begin() {
+    const { clients, bytesPerSecond, seconds } = this.config;
+    const leader = MEMBERS.find((member) => this.members[member].status().role === 'leader');
+    const followers = MEMBERS.filter((member) => member !== leader);
+    const [first, second] = followers;
+    this.#writers = { all: MEMBERS, leader: [leader], follower: [first], followers, wide: [leader, first] }[clients];
+    if (clients === 'wide') this.#narrowMember = second;
+    this.after(0, {
+      type: 'weather',
+      weather: { ...NORMAL_NETWORK, bytesPerSecond, narrowMember: this.#narrowMember },
+    });
+    this.phase = 'overload';
+    this.#startUs = this.nowUs;
+    this.#startStatus = this.members[leader].status();
+    this.after(seconds * SECOND_US, () => (this.phase = 'drain'));
+  }
+
+  #rest() {
+    this.phase = 'rest';
+    this.note(JSON.stringify({ ...this.#counts, expiredAfterUs: this.#expiredAfterUs }));
+    this.#judgeOverload();
+    // A member notices the probe at its next burst, and may then take a fifth of a second.
+    const burstUs = this.config.burstMs * 1_000;
+    this.after(RECOVERY_US - burstUs, () => (this.phase = 'probe'));
+    this.after(RECOVERY_US + 200_000, () => {
+      const slow = MEMBERS.find((member) => !this.recovered.has(member) && member !== this.#narrowMember);
+      if (slow !== undefined) this.fail('Recovery', `m${slow} is still slow ten seconds after the last try`);
+      this.phase = 'done';
+    });
+  }
+
+  #judgeOverload() {
+    const { applied, appliedInTime, notApplied, unknown } = this.#counts;
+    const statuses = MEMBERS.map((member) => this.members[member].status());
+    const entries = Math.max(...statuses.map(({ lastIndex }) => lastIndex)) - this.#startStatus.lastIndex;
+    const possible = this.#capacity * this.config.seconds;
+    if (statuses.some(({ term }) => term !== this.#startStatus.term)) this.fail('No election', 'there is a new term');
+    if (appliedInTime < 0.8 * possible) this.fail('Goodput', `only ${appliedInTime} of ${possible} writes succeeded`);
+    if (unknown > notApplied / 100) this.fail('Early rejection', `${unknown} tries had an unknown outcome`);
+    if (entries > 1.1 * applied) this.fail('No copies', `the log has ${entries} entries for ${applied} writes`);
+    if (this.#expiredAfterUs === null) this.fail('Leases expire', 'a dead holder kept its lease');
+  }
+}

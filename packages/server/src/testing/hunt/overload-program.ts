@@ -1,0 +1,61 @@
+/** A member with its clients, which have default settings: a lock holder, a reader, and writers that never slow down. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connect, inProcess } from '@polder/client';
+import { startMember } from '../../embed/member/member.ts';
+import { oracle } from './current-oracle.ts';
+import { CLIENT_PORT, PEER_PORT } from './hosts.ts';
+
+const TRIES = 3;
+
+const machine = Number(process.env.MEMBER);
+const { consensus, valueBytes, usesGrpc } = oracle.config;
+const member = await startMember({
+  consensus,
+  name: `m${machine}`,
+  members: [1, 2, 3].map((id) => {
+    return { id, name: `m${id}`, peerHost: `member-${id}`, peerPort: PEER_PORT, clientPort: CLIENT_PORT };
+  }),
+  logTo: { write: (line) => oracle.log(machine, line) },
+});
+const store = await connect([`127.0.0.1:${CLIENT_PORT}`]);
+const writer = usesGrpc ? store : inProcess(member);
+const lock = await store.lock(`lock/${machine}`);
+lock.signal.addEventListener('abort', () => oracle.failAt(machine, 'Locks survive', lock.signal.reason.message));
+
+const value = new Uint8Array(valueBytes);
+
+async function writeWithRetries(key) {
+  oracle.openCalls++;
+  for (let tries = 0, error = {}; tries < TRIES && error !== null; tries++) {
+    error = await writer.put(key, value).then(
+      () => null,
+      (failure) => failure,
+    );
+    oracle.onWrite(error);
+  }
+  oracle.openCalls--;
+}
+
+async function probeRecovery() {
+  await store.put('small', '');
+  await store.get('small');
+  oracle.recovered.add(machine);
+}
+
+// A holder that died just before the overload.
+const lease = BigInt(machine);
+await member.propose({ type: 'leaseGrant', id: lease, ttlSeconds: 5 }, {});
+await member.propose({ type: 'put', key: Buffer.from(`dead/${machine}`), value: Buffer.alloc(0), lease }, {});
+oracle.members[machine] = member;
+
+setInterval(() => {
+  if (oracle.phase !== 'overload') return;
+  store.range({ prefix: 'dead/' }).then(
+    ({ entries }) => entries.length === 0 && oracle.onLeasesExpired(),
+    (error) => oracle.failAt(machine, 'Reads succeed', error.message),
+  );
+}, 1_000);
+
+for (let count = 0; oracle.phase !== 'probe'; await sleep(oracle.config.burstMs))
+  for (; count < oracle.countDueWrites(machine); count++) void writeWithRetries(`large/${machine}/${count % 50}`);
+await probeRecovery().catch((error) => oracle.note(`m${machine}: ${error.message}`));
