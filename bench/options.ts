@@ -12,8 +12,8 @@ export interface BenchOptions {
   /** Number of busy-loop processes that compete for CPU during `idle`. */
   readonly busy: number;
   /**
-   * Selects which result rows to measure in the `cpu-ratio`, `registers`, `simulator` or `size` benchmark. Empty
-   * means all.
+   * Selects which result rows to measure in the `cpu-ratio`, `overload`, `registers`, `simulator` or `size` benchmark.
+   * Empty means all.
    */
   readonly rows: readonly string[];
   /** Filters for `queue`: worker configurations such as `16x1`, and job durations. */
@@ -26,7 +26,7 @@ export interface BenchOptions {
   readonly sizes: readonly number[];
   /** The parameters that the `growth` benchmark varies. Empty means all. */
   readonly axes: readonly string[];
-  /** Path of another built checkout to compare with, for `kv`, `idle`, `queue`, `sqlite` and `simulator`. */
+  /** Path of another built checkout to compare with, for `kv`, `growth`, `idle`, `queue`, `sqlite` and `simulator`. */
   readonly against: string | null;
 }
 

@@ -14,6 +14,7 @@ import { benchGrowth, formatGrowthTable } from './kv/growth.ts';
 import { benchIdle, formatIdleTable, hadSpuriousElection } from './kv/idle.ts';
 import { benchKv, describeMachine, formatKvTable } from './kv/kv.ts';
 import { benchLinks, formatLinksTable } from './kv/links.ts';
+import { benchOverload, formatOverloadTable } from './kv/overload.ts';
 import { killAll, stopAll } from './kv/tracked-resources.ts';
 import { benchUp, formatStartupTable } from './kv/up.ts';
 import { benchLab } from './lab/lab.ts';
@@ -49,6 +50,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   ['registers', { isDefault: false, run: (print, _, options) => runRegistersBenchmarks(logProgress, print, options) }],
   ['failover', { isDefault: false, run: createRunner(benchFailover, formatFailoverTable) }],
   ['links', { isDefault: false, run: createRunner(benchLinks, formatLinksTable) }],
+  ['overload', { isDefault: false, run: createRunner(benchOverload, formatOverloadTable) }],
   [
     'idle',
     {

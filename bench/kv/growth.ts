@@ -3,7 +3,7 @@ import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { formatInteger, formatQuotient, markdownTable } from '../markdown.ts';
 import { selectNames } from '../options.ts';
-import { Cluster, installedStores, type StoreName } from './cluster.ts';
+import { Cluster, listContenders, type StoreName } from './cluster.ts';
 import { type LoadSummary, measureAlternating, summarize, warmUpByCount } from './kv.ts';
 import { LoadGenerator } from './load.ts';
 import { createKvRequests, type Operation } from './requests.ts';
@@ -52,12 +52,14 @@ export interface GrowthReport {
 export interface GrowthOptions {
   /** The axes to measure; all if empty. */
   readonly axes: readonly string[];
+  /** Another checkout, to compare with instead of etcd. */
+  readonly against: string | null;
 }
 
 export async function benchGrowth(
   progress: (line: string) => void,
   quick: boolean,
-  { axes }: GrowthOptions,
+  { axes, against }: GrowthOptions,
 ): Promise<GrowthReport> {
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const selectedAxes = selectNames(
@@ -75,7 +77,7 @@ export async function benchGrowth(
     progress(
       `${i + 1} of ${plannedPoints.length}, after ${(elapsedMs / 1_000).toFixed(0)} s: measuring puts, ${axis}: ${value}`,
     );
-    points.push({ ...(await measurePoint({ ...BASE_CONFIG, [axis]: value }, plan, elapsedMs)), axis, value });
+    points.push({ ...(await measurePoint({ ...BASE_CONFIG, [axis]: value }, plan, elapsedMs, against)), axis, value });
   }
   return { points };
 }
@@ -85,6 +87,7 @@ async function measurePoint(
   config: PointConfig,
   plan: Plan,
   elapsedMs: number,
+  against: string | null,
 ): Promise<Pick<Point, 'measured' | 'missing'>> {
   if (elapsedMs > BUDGET_MS) return { measured: [], missing: 'the time budget was exhausted' };
   const { bavail, bsize } = statfsSync(tmpdir());
@@ -93,8 +96,8 @@ async function measurePoint(
     return { measured: [], missing: `free disk space is below ${(requiredBytes / 1e9).toFixed(0)} GB` };
   const loads: LoadGenerator<Operation>[] = [];
   try {
-    for (const name of installedStores()) {
-      const cluster = await Cluster.start({ name, members: config.members });
+    for (const contender of listContenders(against)) {
+      const cluster = await Cluster.start({ ...contender, members: config.members });
       if (config.valueBytes > BASE_CONFIG.valueBytes) await warmUp(cluster, plan);
       loads.push(
         await LoadGenerator.start({
@@ -139,7 +142,7 @@ async function measure(loads: readonly LoadGenerator<Operation>[], plan: Plan): 
   }));
 }
 
-/** Formats the Markdown table for docs/reference/benchmarks.md, with ratios to etcd. */
+/** Formats the Markdown table for docs/reference/benchmarks.md, with ratios to the peer. */
 export function formatGrowthTable({ points }: GrowthReport): string {
   const metrics: Record<string, (point: StorePoint) => number> = {
     throughput: ({ put }) => put.opsPerSecond,
@@ -149,16 +152,15 @@ export function formatGrowthTable({ points }: GrowthReport): string {
   const formatTitle = ({ axis, value }: Point): string =>
     `${AXES.find(({ name }) => name === axis)?.title}: ${formatInteger(value)}`;
   const rows = points.map((point) => {
-    const [polder, etcd] = (['polder', 'etcd'] as const).map((name) =>
-      point.measured.find(({ store }) => store === name),
-    );
+    const [polder, peer] = point.measured;
     return [
       formatTitle(point),
-      ...Object.values(metrics).map((metric) => formatQuotient(polder && metric(polder), etcd && metric(etcd))),
+      ...Object.values(metrics).map((metric) => formatQuotient(polder && metric(polder), peer && metric(peer))),
     ];
   });
   const notes = points.flatMap((point) =>
     point.missing === null ? [] : `Skipped ${formatTitle(point)}: ${point.missing}`,
   );
-  return [markdownTable(['Polder / etcd', ...Object.keys(metrics)], rows), ...notes].join('\n\n');
+  const peerName = points.some(({ measured }) => measured[1]?.store === 'polder') ? 'other' : 'etcd';
+  return [markdownTable([`Polder / ${peerName}`, ...Object.keys(metrics)], rows), ...notes].join('\n\n');
 }

@@ -20,7 +20,7 @@ const RETRY_MS = 20;
 const NOBODY = '02:00:00:00:00:ff';
 
 const peerHost = (id: number): string => `10.9.0.${id}`;
-const clientUrl = (id: number): string => `http://10.8.${id}.2:2379`;
+export const clientUrl = (id: number): string => `http://10.8.${id}.2:2379`;
 
 /** Runs a script in a network namespace of its own, and returns the JSON that it prints. */
 export async function runInNamespace<Result>(script: string, ...args: readonly string[]): Promise<Result> {
@@ -77,11 +77,17 @@ export function setLinkBroken(a: number, b: number, isBroken: boolean): void {
   setDirection(b, a);
 }
 
+/** Limits what a member receives from all its peers together. The link buffers 100 ms, and drops the rest. */
+export function limitBandwidth(id: number, rate: string): void {
+  const bucket = ['tbf', 'rate', rate, 'burst', '16kb', 'latency', '100ms'];
+  execFileSync('tc', ['qdisc', 'add', 'dev', `peer${id}`, 'root', ...bucket]);
+}
+
 /** Runs `work` once all members acknowledge puts, and kills them afterwards. */
 export async function withMembers<Result>(
   store: ComparedStore,
   ids: readonly number[],
-  work: () => Promise<Result>,
+  work: (pids: readonly number[]) => Promise<Result>,
 ): Promise<Result> {
   const root = temporaryDirectory();
   const children = ids.map((id): ChildProcess => {
@@ -91,7 +97,7 @@ export async function withMembers<Result>(
   const exits = children.map((child) => once(child, 'exit'));
   try {
     await Promise.all(ids.map(putUntilAcknowledged));
-    return await work();
+    return await work(children.flatMap(({ pid }) => pid ?? []));
   } finally {
     for (const child of children) child.kill('SIGKILL');
     await Promise.all(exits);
@@ -132,15 +138,17 @@ export async function putUntilAcknowledged(id: number): Promise<void> {
 }
 
 export function findLeader(ids: readonly number[]): Promise<number> {
-  return waitForLeader(ids, async (id) => {
-    type Status = {
-      readonly header: { readonly member_id: string };
-      readonly leader?: string;
-      readonly raftTerm: string;
-    };
-    const status = await post<Status>(id, '/v3/maintenance/status', '{}');
-    return status && { self: status.header.member_id, leader: status.leader ?? null, term: Number(status.raftTerm) };
-  });
+  return waitForLeader(ids, readStatus);
+}
+
+export async function readStatus(id: number): Promise<{ self: string; leader: string | null; term: number } | null> {
+  type Status = {
+    readonly header: { readonly member_id: string };
+    readonly leader?: string;
+    readonly raftTerm: string;
+  };
+  const status = await post<Status>(id, '/v3/maintenance/status', '{}');
+  return status && { self: status.header.member_id, leader: status.leader ?? null, term: Number(status.raftTerm) };
 }
 
 /**

@@ -1,0 +1,173 @@
+/** Offers three members more writes than they can commit, at a fixed rate, through clients with default settings. */
+import { spawn } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { type ClientError, connect } from '@polder/client';
+import { withParentDeathSignal } from '@polder/test-support/child-processes';
+import { etcdVersion } from '@polder/test-support/etcd-process';
+import { formatInteger, markdownTable } from '../markdown.ts';
+import { type BenchOptions, selectNames } from '../options.ts';
+import { type ComparedStore, installedStores, readResidentBytes } from './cluster.ts';
+import { clientUrl, limitBandwidth, readStatus, runInNamespace, setUpNetwork, withMembers } from './namespaces.ts';
+
+const SCRIPT = fileURLToPath(import.meta.url);
+const IDS = [1, 2, 3];
+const SECONDS = 60;
+const QUICK_SECONDS = 20;
+const TRIES = 3;
+const TICK_MS = 20;
+const RECOVERY_MS = 10_000;
+
+type Store = Awaited<ReturnType<typeof connect>>;
+
+interface Row {
+  readonly title: string;
+  readonly valueBytes: number;
+  readonly perSecond: number;
+  /** Lasts until the members have ended. */
+  readonly restrict: (pids: readonly number[]) => void;
+}
+
+function narrowLinks(): void {
+  for (const id of IDS) limitBandwidth(id, '10mbit');
+}
+
+/** Lets the members run for 10 ms of every 100, as a container's quota does. */
+function limitProcessorTime(pids: readonly number[]): void {
+  const loop = 'while kill -STOP "$@"; do sleep 0.09; kill -CONT "$@"; sleep 0.01; done';
+  spawn(...withParentDeathSignal('sh', ['-c', loop, 'sh', ...pids.map(String)]), { stdio: 'ignore' });
+}
+
+const ROWS: Readonly<Record<string, Row>> = {
+  twice: { title: '10 Mbit/s, 50 puts/s of 50 kB', valueBytes: 50_000, perSecond: 50, restrict: narrowLinks },
+  tenfold: { title: '10 Mbit/s, 250 puts/s of 50 kB', valueBytes: 50_000, perSecond: 250, restrict: narrowLinks },
+  cpu: {
+    title: 'a tenth of the time, 1,000 puts/s of 256 B',
+    valueBytes: 256,
+    perSecond: 1_000,
+    restrict: limitProcessorTime,
+  },
+};
+
+interface Load {
+  /** Successful puts per second, while puts were offered. */
+  readonly goodput: number;
+  /** The outcomes of all tries. */
+  readonly tries: Record<'applied' | 'notApplied' | 'unknown', number>;
+  readonly reads: readonly boolean[];
+}
+
+interface Measurement extends Load {
+  readonly lostLocks: number;
+  readonly newTerms: number;
+  readonly peakBytes: number;
+  /** How long a put at every member took, ten seconds after the last try. Null if one failed. */
+  readonly laterPutMs: number | null;
+}
+
+export interface OverloadReport extends Measurement {
+  readonly store: ComparedStore;
+  readonly title: string;
+}
+
+export async function benchOverload(
+  progress: (line: string) => void,
+  quick: boolean,
+  options: BenchOptions,
+): Promise<OverloadReport[]> {
+  const reports: OverloadReport[] = [];
+  for (const name of selectNames(Object.keys(ROWS), options.rows, '--row')) {
+    const { title } = ROWS[name] as Row;
+    for (const store of installedStores()) {
+      progress(`${store}: ${title}`);
+      const seconds = String(quick ? QUICK_SECONDS : SECONDS);
+      reports.push({ store, title, ...(await runInNamespace<Measurement>(SCRIPT, store, name, seconds)) });
+    }
+  }
+  return reports;
+}
+
+function succeeds(call: Promise<unknown>): Promise<boolean> {
+  return call.then(
+    () => true,
+    () => false,
+  );
+}
+
+/** Resolves after the last try. Each reader also reads once a second. */
+async function offerLoad(writers: Store[], readers: Store[], row: Row, seconds: number): Promise<Load> {
+  const value = new Uint8Array(row.valueBytes);
+  const tries = { applied: 0, notApplied: 0, unknown: 0 };
+  const write = async (index: number): Promise<void> => {
+    for (let count = 0; count < TRIES; count++) {
+      const outcome = await (writers[index % writers.length] as Store).put(`bulk/${index % 100}`, value).then(
+        () => 'applied' as const,
+        (error: ClientError) => error.outcome,
+      );
+      tries[outcome]++;
+      if (outcome === 'applied') return;
+    }
+  };
+  const writes: Promise<void>[] = [];
+  const reads: Promise<boolean>[] = [];
+  const startMs = performance.now();
+  for (let elapsed = 0; elapsed < seconds; elapsed = (performance.now() - startMs) / 1_000) {
+    while (writes.length < elapsed * row.perSecond) writes.push(write(writes.length));
+    if (reads.length <= elapsed * readers.length) reads.push(...readers.map((store) => succeeds(store.get('k'))));
+    await sleep(TICK_MS);
+  }
+  const goodput = tries.applied / seconds;
+  await Promise.all(writes);
+  return { goodput, tries, reads: await Promise.all(reads) };
+}
+
+async function readTerm(): Promise<number> {
+  const statuses = await Promise.all(IDS.map(readStatus));
+  return Math.max(...statuses.flatMap((status) => status?.term ?? []));
+}
+
+async function measure(row: Row, seconds: number, pids: readonly number[]): Promise<Measurement> {
+  const connectToEach = () => Promise.all(IDS.map((id) => connect([clientUrl(id)])));
+  const writers = await connectToEach();
+  const readers = await connectToEach();
+  const locks = await Promise.all([...writers, ...readers].map((store, index) => store.lock(`lock/${index}`)));
+  const firstTerm = await readTerm();
+  row.restrict(pids);
+  const load = await offerLoad(writers, readers, row, seconds);
+  await sleep(RECOVERY_MS);
+  const startMs = performance.now();
+  const hasRecovered = await succeeds(Promise.all(readers.map((store) => store.put('k', 'v'))));
+  const measurement = {
+    ...load,
+    laterPutMs: hasRecovered ? performance.now() - startMs : null,
+    lostLocks: locks.filter(({ signal }) => signal.aborted).length,
+    newTerms: (await readTerm()) - firstTerm,
+    peakBytes: Math.max(...pids.map((pid) => readResidentBytes(pid, 'VmHWM'))),
+  };
+  await Promise.allSettled([...writers, ...readers].map((store) => store.close()));
+  return measurement;
+}
+
+/** Formats the Markdown table for docs/reference/benchmarks.md. */
+export function formatOverloadTable(reports: readonly OverloadReport[]): string {
+  const rows = reports.map(({ title, store, goodput, tries, reads, lostLocks, newTerms, peakBytes, laterPutMs }) => [
+    title,
+    store === 'polder' ? 'Polder' : `etcd ${etcdVersion()}`,
+    goodput.toFixed(1),
+    `${formatInteger(tries.unknown)} of ${formatInteger(tries.unknown + tries.notApplied)}`,
+    `${reads.filter((isServed) => !isServed).length} of ${reads.length}`,
+    `${lostLocks} of ${2 * IDS.length}`,
+    Number.isFinite(newTerms) ? String(newTerms) : 'no answer',
+    `${formatInteger(peakBytes / 1e6)} MB`,
+    laterPutMs === null ? 'fails' : `${formatInteger(laterPutMs)} ms`,
+  ]);
+  const failures = ['failed tries with an unknown outcome', 'failed reads', 'lost locks', 'new terms'];
+  return markdownTable(['offered', 'store', 'puts/s', ...failures, 'peak memory', 'a put 10 s later'], rows);
+}
+
+const [, program, store, row = '', seconds] = process.argv;
+if (program === SCRIPT) {
+  setUpNetwork(IDS);
+  const run = (pids: readonly number[]) => measure(ROWS[row] as Row, Number(seconds), pids);
+  process.stdout.write(JSON.stringify(await withMembers(store as ComparedStore, IDS, run)));
+}
