@@ -166,10 +166,13 @@ export class Snapshots extends SerializableState {
 
   #onListed(names: readonly string[]): void {
     this.#listToken = 0;
-    // A snapshot is in progress and its files must stay, so cleanup waits until the next start.
-    if (this.#writer.isBusy || this.#unrecordedSnapshot !== null || this.#incoming.isBusy) return;
+    // A peer's snapshot may have any index, and its files must stay, so cleanup waits until the next start.
+    if (this.#incoming.isBusy) return;
     const currentFile = this.#newest === null ? '' : snapshotFile(this.#newest.index);
+    const isWriting = this.#writer.isBusy || this.#unrecordedSnapshot !== null;
     for (const file of names) {
+      // The files of a snapshot that is being written sort after the current one.
+      if (isWriting && file > currentFile) continue;
       if (LEFTOVER_PATTERN.test(file) && file !== currentFile) this.#submit({ type: 'remove', file });
     }
   }
