@@ -9,7 +9,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { REAL_TIME_CLOCK } from './animation-clock.ts';
 import { chromiumPath, launch } from './chromium.ts';
-import { DESKTOP, expectAccessibleInAllLayouts, lacksChromium, PHONE } from './lab-page.ts';
+import { DESKTOP, expectAccessibleInAllLayouts, lacksChromium } from './lab-page.ts';
 
 const resolvePath = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 const COMMAND = resolvePath('../../../packages/cli/bin/polder.js');

@@ -1,7 +1,7 @@
 /** Tests the lab's Consistency and Load views with the mouse and with the keyboard. */
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { DESKTOP, expectAccessible, LAYOUTS, lacksChromium, PHONE, serveLab } from './lab-page.ts';
+import { expectAccessible, LAYOUTS, lacksChromium, serveLab } from './lab-page.ts';
 
 describe.skipIf(lacksChromium)("the lab's Consistency and Load views", () => {
   const lab = serveLab();

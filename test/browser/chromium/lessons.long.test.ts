@@ -1,7 +1,7 @@
 /** Plays the lab's first lesson to the end, with the mouse and with the keyboard. */
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { DESKTOP, expectAccessible, LAYOUTS, lacksChromium, PHONE, serveLab } from './lab-page.ts';
+import { expectAccessible, LAYOUTS, lacksChromium, serveLab } from './lab-page.ts';
 
 const STEP_COUNT = 6;
 
