@@ -37,8 +37,8 @@ export class OverloadOracle extends Oracle {
       burstMs: this.pick([20, 20, 100, 500]),
       ...overrides,
     };
-    // Simulated HTTP/2 is too slow for more. Both clients retry by the same rule.
-    this.config.usesGrpc ??= this.config.factor * this.config.bytesPerSecond <= 200_000;
+    // Simulated HTTP/2 is too slow for more. Both clients back off by the same rule.
+    this.config.usesGrpc = this.config.factor * this.config.bytesPerSecond <= 200_000;
     this.note(JSON.stringify(this.config));
     this.onLog = (member, { code, msg }) => code === 'LinkBroken' && this.failAt(member, 'No needless tunnel', msg);
     this.#poll();
@@ -63,9 +63,14 @@ export class OverloadOracle extends Oracle {
     return (((this.nowUs - this.#startUs) / SECOND_US) * this.config.factor * this.#capacity) / this.#writers.length;
   }
 
-  onWrite(error) {
-    this.#counts[error?.outcome ?? 'applied']++;
-    if (error === null && this.phase === 'overload') this.#counts.appliedInTime++;
+  onWriteApplied() {
+    this.#counts.applied++;
+    if (this.phase === 'overload') this.#counts.appliedInTime++;
+  }
+
+  onWriteFailed(error) {
+    this.onError('put', error);
+    this.#counts[error.outcome === 'notApplied' ? 'notApplied' : 'unknown']++;
   }
 
   onLeasesExpired() {

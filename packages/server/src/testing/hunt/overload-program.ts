@@ -26,12 +26,14 @@ const value = new Uint8Array(valueBytes);
 
 async function writeWithRetries(key) {
   oracle.openCalls++;
-  for (let tries = 0, error = {}; tries < TRIES && error !== null; tries++) {
-    error = await writer.put(key, value).then(
-      () => null,
-      (failure) => failure,
-    );
-    oracle.onWrite(error);
+  for (let tries = 0; tries < TRIES; tries++) {
+    try {
+      await writer.put(key, value);
+      oracle.onWriteApplied();
+      break;
+    } catch (error) {
+      oracle.onWriteFailed(error);
+    }
   }
   oracle.openCalls--;
 }
