@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { type ClientError, connect } from '@polder/client';
+import { type ClientError, connect, type RemoteStore } from '@polder/client';
 import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { etcdVersion } from '@polder/test-support/etcd-process';
 import { formatInteger, markdownTable } from '../markdown.ts';
@@ -17,8 +17,6 @@ const QUICK_SECONDS = 20;
 const TRIES = 3;
 const TICK_MS = 20;
 const RECOVERY_MS = 10_000;
-
-type Store = Awaited<ReturnType<typeof connect>>;
 
 interface Row {
   readonly title: string;
@@ -95,12 +93,12 @@ function succeeds(call: Promise<unknown>): Promise<boolean> {
 }
 
 /** Resolves after the last try. Each reader also reads once a second. */
-async function offerLoad(writers: Store[], readers: Store[], row: Row, seconds: number): Promise<Load> {
+async function offerLoad(writers: RemoteStore[], readers: RemoteStore[], row: Row, seconds: number): Promise<Load> {
   const value = new Uint8Array(row.valueBytes);
   const tries = { applied: 0, notApplied: 0, unknown: 0 };
   const write = async (index: number): Promise<void> => {
     for (let count = 0; count < TRIES; count++) {
-      const outcome = await (writers[index % writers.length] as Store).put(`bulk/${index % 100}`, value).then(
+      const outcome = await (writers[index % writers.length] as RemoteStore).put(`bulk/${index % 100}`, value).then(
         () => 'applied' as const,
         (error: ClientError) => error.outcome,
       );

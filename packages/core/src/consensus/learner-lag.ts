@@ -18,7 +18,7 @@ export interface LeaderLog {
 }
 
 /** Whether a small batch of entries, and no snapshot, suffices to bring a learner from `matchIndex` up to `commitIndex`. */
-export function isWithinOneMessage(matchIndex: number, commitIndex: number, log: LeaderLog): boolean {
+export function isWithinMaxLag(matchIndex: number, commitIndex: number, log: LeaderLog): boolean {
   if (matchIndex === 0 || matchIndex + 1 < log.firstIndex) return false;
   return matchIndex + log.slice(matchIndex + 1, MAX_LAG_ENTRIES, MAX_LAG_BYTES).length >= commitIndex;
 }

@@ -1,4 +1,4 @@
-import { isWithinOneMessage, type LeaderLog } from '../learner-lag.ts';
+import { isWithinMaxLag, type LeaderLog } from '../learner-lag.ts';
 import type { ReplicaOptions } from '../log-protocol.ts';
 import type { AcceptedProposal } from '../replica.ts';
 
@@ -111,7 +111,7 @@ export const PAXOS_RULES: PaxosRules = {
   asksToldVoters: () => true,
   mayChangeMembership: (commitIndex, firstOwnIndex, configurationIndex) =>
     commitIndex >= firstOwnIndex && commitIndex >= configurationIndex,
-  isCaughtUp: isWithinOneMessage,
+  isCaughtUp: isWithinMaxLag,
   mayLeave: (isKnownToNewVoters) => isKnownToNewVoters,
   mayForget: (requestedIndex, sentIndex) => Math.min(requestedIndex, sentIndex),
 };

@@ -1,5 +1,5 @@
 import { votingSets } from '../configuration.ts';
-import { isWithinOneMessage, type LeaderLog } from '../learner-lag.ts';
+import { isWithinMaxLag, type LeaderLog } from '../learner-lag.ts';
 import type { ReplicaOptions } from '../log-protocol.ts';
 import type { Configuration } from '../replica.ts';
 import type { Timing } from '../timing.ts';
@@ -107,7 +107,7 @@ export const RAFT_RULES: RaftRules = {
   isSettled: (configurationIndex, commitIndex) => configurationIndex <= commitIndex,
   mayLeaveJoint: (configurationIndex, commitIndex) => configurationIndex <= commitIndex,
   revertsConfiguration: () => true,
-  isCaughtUp: isWithinOneMessage,
+  isCaughtUp: isWithinMaxLag,
   mayCampaign: (_, isVoterInAny) => isVoterInAny,
   sticksToLeader: () => true,
   leaseFromUs: (roundSentUs) => roundSentUs,
