@@ -24,6 +24,7 @@ const OVERLOAD_POLICY: BackoffPolicy = { initialMs: 200, maxMs: 2_000 };
 export class Backoff {
   /** Retries since the last reset. */
   retries = 0;
+  #overloadRetries = 0;
   readonly #clock: Clock;
   readonly #policy: BackoffPolicy;
 
@@ -42,7 +43,7 @@ export class Backoff {
    * overload, so they are few. Returns Infinity unless another attempt has time to queue as long, and then to commit.
    */
   nextOverloadDelayMs(attemptMs: number, remainingMs: number): number {
-    const delayMs = backoffDelayMs(OVERLOAD_POLICY, this.retries++, this.#clock.random());
+    const delayMs = backoffDelayMs(OVERLOAD_POLICY, this.#overloadRetries++, this.#clock.random());
     return delayMs + 3 * attemptMs < remainingMs ? delayMs : Number.POSITIVE_INFINITY;
   }
 
@@ -53,5 +54,6 @@ export class Backoff {
 
   reset(): void {
     this.retries = 0;
+    this.#overloadRetries = 0;
   }
 }

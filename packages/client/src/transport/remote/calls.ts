@@ -12,6 +12,7 @@ import { ClientError, type Outcome } from '../../support/error.ts';
 import { type CallTrace, withSpan } from '../../telemetry/spans.ts';
 import type { Connection, Connections } from './connections.ts';
 import { classifyOrRethrow, type Failure, unknownAsNoAnswer } from './failure.ts';
+import { WriteLimiter } from './write-limiter.ts';
 
 export const TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 500 };
@@ -22,6 +23,8 @@ const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 500 };
 export const MAX_LOGINS = 2;
 /** If all members are full, each failed write would otherwise open a connection. */
 const FULL_FAILOVER_INTERVAL_MS = 2_000;
+/** The part of its remaining time that a write may wait for the `WriteLimiter`. It needs the rest to commit. */
+const MAX_WAIT_FRACTION = 0.3;
 const nextFullFailoverMs = new WeakMap<Connections, number>();
 
 /** `read` stands for any idempotent call, which may be retried even if an earlier attempt was applied. */
@@ -31,6 +34,7 @@ export class RequestSender {
   readonly #connections: Connections;
   readonly #clock: Clock;
   readonly #closeSignal: AbortSignal;
+  readonly #writeLimiter: WriteLimiter;
   readonly #writeBarriers = new Set<Promise<unknown>>();
 
   /** `closeSignal` is aborted when the store is closed. */
@@ -38,6 +42,7 @@ export class RequestSender {
     this.#connections = connections;
     this.#clock = clock;
     this.#closeSignal = closeSignal;
+    this.#writeLimiter = new WriteLimiter(clock);
   }
 
   /** Holds back all writes until `barrier` has settled. */
@@ -69,7 +74,7 @@ export class RequestSender {
     const call = new Call(type, timeoutMs, signal, this.#connections, this.#clock, this.#closeSignal);
     if (type === 'write' && this.#writeBarriers.size > 0)
       await call.withDeadline(() => Promise.all(this.#writeBarriers));
-    return call.run(method, message, trace);
+    return call.run(method, message, trace, type === 'write' ? this.#writeLimiter : null);
   }
 }
 
@@ -105,26 +110,48 @@ class Call {
     this.#startedMs = clock.monotonicMs();
   }
 
-  async run(method: string, message: Uint8Array, trace: CallTrace | undefined): Promise<Uint8Array> {
-    for (;;) {
-      const connection =
-        this.#connections.usableConnection ??
-        (await this.withDeadline((signal) => this.#connections.getConnection(signal)));
+  async run(
+    method: string,
+    message: Uint8Array,
+    trace: CallTrace | undefined,
+    limiter: WriteLimiter | null,
+  ): Promise<Uint8Array> {
+    if (
+      limiter?.tryAcquire() === false &&
+      !(await limiter.wait(MAX_WAIT_FRACTION * this.#remainingMs(), this.#signal))
+    ) {
       this.#throwIfAbortedOrTimedOut('notApplied');
-      trace?.onAttempt(connection.endpoint);
-      const options = { timeoutMs: this.#remainingMs(), signal: this.#signal, metadata: trace?.metadata };
-      try {
-        return await connection.call(method, message, options, this.#type === 'read');
-      } catch (error) {
-        const failure = classifyOrRethrow(error);
-        // etcd checks its quota again while it applies a write, and then reports the error without undoing it.
-        const isRejected = failure.isRejected && failure.code !== 'NoSpace';
-        const outcome = this.#type === 'read' || isRejected ? 'notApplied' : 'unknown';
-        this.#throwIfAbortedOrTimedOut(outcome);
-        if (failure.code === 'NoSpace') this.#leaveFullMember(connection, failure);
-        if (outcome === 'unknown' || failure.remedy === 'none') throw toClientError(failure, outcome, error);
-        await this.#prepareRetry(connection, failure, error, options.timeoutMs - this.#remainingMs());
+      const text =
+        'The write was not sent, because the cluster does not keep up with earlier ones. Write less, or retry later.';
+      throw new ClientError('TooManyRequests', 'notApplied', text);
+    }
+    let hasSucceeded = false;
+    try {
+      for (;;) {
+        const connection =
+          this.#connections.usableConnection ??
+          (await this.withDeadline((signal) => this.#connections.getConnection(signal)));
+        this.#throwIfAbortedOrTimedOut('notApplied');
+        trace?.onAttempt(connection.endpoint);
+        const options = { timeoutMs: this.#remainingMs(), signal: this.#signal, metadata: trace?.metadata };
+        try {
+          const response = await connection.call(method, message, options, this.#type === 'read');
+          hasSucceeded = true;
+          return response;
+        } catch (error) {
+          const failure = classifyOrRethrow(error);
+          if (failure.remedy === 'laterAttempt' || failure.code === 'Timeout') limiter?.onOverload();
+          // etcd checks its quota again while it applies a write, and then reports the error without undoing it.
+          const isRejected = failure.isRejected && failure.code !== 'NoSpace';
+          const outcome = this.#type === 'read' || isRejected ? 'notApplied' : 'unknown';
+          this.#throwIfAbortedOrTimedOut(outcome);
+          if (failure.code === 'NoSpace') this.#leaveFullMember(connection, failure);
+          if (outcome === 'unknown' || failure.remedy === 'none') throw toClientError(failure, outcome, error);
+          await this.#prepareRetry(connection, failure, error, options.timeoutMs - this.#remainingMs());
+        }
       }
+    } finally {
+      limiter?.release(hasSucceeded);
     }
   }
 
