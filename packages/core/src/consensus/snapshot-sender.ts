@@ -73,7 +73,7 @@ export class SnapshotSender<Message> extends SerializableState {
   }
 
   #openTransfer(peer: number): void {
-    const transfer = new SnapshotTransfer(this.#options, this.#context.nowUs);
+    const transfer = new SnapshotTransfer(this.#options, this.#context);
     this.#transfers.set(peer, transfer);
     this.#readNextChunks(peer, transfer);
   }
@@ -170,7 +170,7 @@ export class SnapshotSender<Message> extends SerializableState {
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   serializeFields(field: FieldSerializer): void {
-    const transferCodec = objectCodec(() => new SnapshotTransfer(this.#options, 0));
+    const transferCodec = objectCodec(() => new SnapshotTransfer(this.#options, this.#context));
     this.#transfers = field(map(varint, transferCodec), this.#transfers);
     this.#requestedMinIndex = field(map(varint, varint), this.#requestedMinIndex);
     this.#laggingPeers = field(map(varint, laggingPeerCodec), this.#laggingPeers);

@@ -7,7 +7,9 @@
  */
 
 import { type FieldSerializer, SerializableState, varint, varintOr } from './codecs.ts';
+import type { WindowContext } from './congestion-window.ts';
 import { RetransmissionTimer } from './retransmission-timer.ts';
+import { SendWindow } from './window.ts';
 
 export interface SnapshotTransferOptions {
   /** Maximum size of the data in one message. */
@@ -48,29 +50,39 @@ export class SnapshotTransfer extends SerializableState {
   #nextOffset = 0;
   /** The offset of the last fast retransmit, or -1. Retransmitting from there again requires a timeout. */
   #fastRetransmitOffset = -1;
+  /** Counts in offsets, and keeps chunks small and few on a narrow link. */
+  readonly #window: SendWindow;
   readonly timer: RetransmissionTimer;
 
-  constructor(options: SnapshotTransferOptions, nowUs: number) {
+  constructor(options: SnapshotTransferOptions, context: WindowContext) {
     super();
     this.#options = options;
-    this.timer = new RetransmissionTimer(nowUs);
+    this.#window = new SendWindow(context);
+    this.timer = new RetransmissionTimer(context.nowUs);
   }
 
   get index(): number {
     return this.#index;
   }
 
+  get #chunkBytes(): number {
+    const { chunkBytes, windowChunks } = this.#options;
+    const { bytes, messageBytes } = this.#window.congestion;
+    return Math.min(chunkBytes, Math.max(messageBytes, Math.floor(bytes / windowChunks)));
+  }
+
   firstChunk(): ChunkRequest {
-    return { index: 0, offset: 0, lengthMax: this.#options.chunkBytes };
+    return { index: 0, offset: 0, lengthMax: this.#chunkBytes };
   }
 
   /** Returns the chunks to read now, which fill the window. */
   nextChunks(): ChunkRequest[] {
-    const { chunkBytes, windowChunks } = this.#options;
-    const end = Math.min(this.#sizeBytes, this.#acknowledgedOffset + windowChunks * chunkBytes);
+    const chunkBytes = this.#chunkBytes;
+    const end = Math.min(this.#sizeBytes, this.#acknowledgedOffset + this.#options.windowChunks * chunkBytes);
     const chunks: ChunkRequest[] = [];
-    for (; this.#nextOffset < end; this.#nextOffset += chunkBytes) {
+    for (; this.#nextOffset < end && this.#window.isOpen; this.#nextOffset += chunkBytes) {
       chunks.push({ index: this.#index, offset: this.#nextOffset, lengthMax: chunkBytes });
+      this.#window.onSent(this.#nextOffset + chunkBytes, chunkBytes);
     }
     return chunks;
   }
@@ -86,6 +98,8 @@ export class SnapshotTransfer extends SerializableState {
       this.#acknowledgedOffset = 0;
       this.#latestReplyOffset = 0;
       this.#nextOffset = end;
+      this.#window.clear();
+      this.#window.onSent(end, end);
       this.#fastRetransmitOffset = -1;
     }
     return this.#index === index;
@@ -100,11 +114,14 @@ export class SnapshotTransfer extends SerializableState {
     if (offset > this.#acknowledgedOffset || mustRestart) {
       this.#acknowledgedOffset = offset;
       this.#nextOffset = mustRestart ? 0 : Math.max(this.#nextOffset, offset);
+      if (mustRestart) this.#window.clear();
+      else this.#window.onAcknowledged(offset);
       this.#fastRetransmitOffset = -1;
       this.timer.restart(nowUs);
     } else if (offset === this.#acknowledgedOffset && this.#fastRetransmitOffset !== offset) {
       this.#fastRetransmitOffset = offset;
       this.#nextOffset = offset;
+      this.#window.rewind();
     }
   }
 
@@ -119,7 +136,8 @@ export class SnapshotTransfer extends SerializableState {
     this.timer.restart(nowUs);
     this.#fastRetransmitOffset = -1;
     this.#acknowledgedOffset = Math.min(this.#acknowledgedOffset, this.#latestReplyOffset);
-    const lastChunkOffset = Math.max(0, this.#sizeBytes - this.#options.chunkBytes);
+    this.#window.rewind();
+    const lastChunkOffset = Math.max(0, this.#sizeBytes - this.#chunkBytes);
     this.#nextOffset = this.#acknowledgedOffset === this.#sizeBytes ? lastChunkOffset : this.#acknowledgedOffset;
     return true;
   }
@@ -132,6 +150,7 @@ export class SnapshotTransfer extends SerializableState {
     this.#latestReplyOffset = field(varint, this.#latestReplyOffset);
     this.#nextOffset = field(varint, this.#nextOffset);
     this.#fastRetransmitOffset = field(varintOr(-1), this.#fastRetransmitOffset);
+    this.#window.serializeFields(field);
     this.timer.serializeFields(field);
   }
 }

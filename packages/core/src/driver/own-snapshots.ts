@@ -20,6 +20,7 @@ import type { SnapshotSource } from '../consensus/state-machine.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import {
   checkPiece,
+  corruptSnapshotError,
   SnapshotEncoder,
   type SnapshotId,
   type StoredSnapshot,
@@ -174,12 +175,19 @@ interface PendingRead {
   readonly token: number;
   readonly to: number;
   readonly offset: number;
+  readonly length: number;
   readonly snapshot: StoredSnapshot;
 }
 
 /** Reuses the nullable snapshot codec, although the snapshots here are never null. */
 const snapshotCodec = storedSnapshotCodec as Codec<StoredSnapshot>;
-const pendingReadCodec = record<PendingRead>({ token: varint, to: varint, offset: varint, snapshot: snapshotCodec });
+const pendingReadCodec = record<PendingRead>({
+  token: varint,
+  to: varint,
+  offset: varint,
+  length: varint,
+  snapshot: snapshotCodec,
+});
 /** The index is not stored, because a waiting peer always waits for the newest snapshot (index 0). */
 const waitingRequestCodec = convertingCodec<ChunkRequest, Omit<ChunkRequest, 'index'>>(
   record({ to: varint, offset: varint, lengthMax: varint }),
@@ -226,8 +234,17 @@ export class SnapshotChunkReader extends SerializableState {
     if (snapshot === undefined || (index > 0 && snapshot.index !== index)) return;
     const length = Math.min(lengthMax, snapshot.sizeBytes - offset);
     if (length <= 0) return;
-    const token = this.#submit({ type: 'read', file: snapshotFile(snapshot.index), offset, length });
-    this.#pendingReads.push({ token, to, offset, snapshot });
+    // Only whole pieces can be compared with their checksums.
+    const { chunkBytes, sizeBytes } = snapshot;
+    const start = offset - (offset % chunkBytes);
+    const end = Math.min(sizeBytes, Math.ceil((offset + length) / chunkBytes) * chunkBytes);
+    const token = this.#submit({
+      type: 'read',
+      file: snapshotFile(snapshot.index),
+      offset: start,
+      length: end - start,
+    });
+    this.#pendingReads.push({ token, to, offset, length, snapshot });
   }
 
   serveWaitingPeers(newest: StoredSnapshot | null): void {
@@ -242,10 +259,12 @@ export class SnapshotChunkReader extends SerializableState {
     if (read === undefined) return null;
     assert(result.type === 'bytes', 'a read returns bytes');
     this.#pendingReads = this.#pendingReads.filter((each) => each !== read);
-    const { to, offset, snapshot } = read;
-    checkPiece(snapshot, offset, result.bytes);
+    const { to, offset, length, snapshot } = read;
+    const skippedBytes = offset % snapshot.chunkBytes;
+    checkPiece(snapshot, offset - skippedBytes, result.bytes);
+    if (result.bytes.length < skippedBytes + length) throw corruptSnapshotError(snapshot.index);
     const { index, term, sizeBytes } = snapshot;
-    return { to, index, term, offset, data: result.bytes, sizeBytes };
+    return { to, index, term, offset, data: result.bytes.subarray(skippedBytes, skippedBytes + length), sizeBytes };
   }
 
   /** Marks a snapshot as superseded. Returns the snapshots that may now be deleted. */

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { SnapshotTransfer } from '../consensus/snapshot-transfer.ts';
+import { DEFAULT_TIMING } from '../consensus/timing.ts';
 import { IncomingSnapshotWriter, type ReceiveProgress, SNAPSHOT_RULES } from './snapshot-install.ts';
 
 const CHUNKS = 200;
@@ -17,7 +18,10 @@ class Link {
   readonly #receiver = new IncomingSnapshotWriter(() => ++this.#lastToken, SNAPSHOT_RULES);
 
   static #newTransfer(): SnapshotTransfer {
-    const transfer = new SnapshotTransfer({ chunkBytes: 1, windowChunks: WINDOW, heldBytes: 0 }, 0);
+    const transfer = new SnapshotTransfer(
+      { chunkBytes: 1, windowChunks: WINDOW, heldBytes: 0 },
+      { nowUs: 0, syncUs: 0, timing: DEFAULT_TIMING },
+    );
     transfer.onRead(9, CHUNKS, 0, 0);
     return transfer;
   }

@@ -39,10 +39,14 @@ export class LoadedCluster {
   /** The leader comes first. */
   readonly members: readonly number[];
 
-  constructor(protocol: 'raft' | 'paxos', conditions: Conditions) {
+  constructor(
+    protocol: 'raft' | 'paxos',
+    conditions: Conditions,
+    overrides: { snapshotEntries?: number; trailingEntries?: number } = {},
+  ) {
     const { bytesPerSecond = 0, narrow, roundTripUs = 1_000, syncUs = 1_000 } = conditions;
     const diskSpeed = { minLatencyUs: 500, maxLatencyUs: 500 };
-    const options = { seed: 1, members: 3, timing: DEFAULT_TIMING, diskSpeed };
+    const options = { seed: 1, members: 3, timing: DEFAULT_TIMING, diskSpeed, ...overrides };
     const cluster = protocol === 'raft' ? new SimulatedCluster(options) : new PaxosCluster(options);
     this.cluster = cluster as unknown as StoreCluster<object>;
     for (const member of cluster.ids) cluster.put(member, 'small', '');

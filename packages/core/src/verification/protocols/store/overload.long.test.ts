@@ -29,6 +29,25 @@ describe.each(['raft', 'paxos'] as const)('%s', (protocol) => {
     expect(getWorstUs(cluster.offer(LIGHT_LOAD).writes)).toBeLessThan(300_000);
   });
 
+  it('keeps its leader while the only other live member gets a snapshot over a narrow link', () => {
+    const { cluster, members } = new LoadedCluster(
+      protocol,
+      { ...NARROW, narrow: 2 },
+      { snapshotEntries: 10, trailingEntries: 1 },
+    );
+    const [leader = 0, other = 0, lagging = 0] = members;
+    const { term } = cluster.member(leader).status() ?? {};
+    cluster.crash(lagging);
+    for (let key = 0; key < 100; key++) cluster.put(leader, `${key}`, 'x'.repeat(10_000));
+    cluster.run(10_000_000);
+    cluster.restart(lagging);
+    cluster.run(1_000_000);
+    cluster.crash(other);
+    cluster.run(12_000_000);
+    expect(cluster.member(leader).status()).toMatchObject({ role: 'leader', term });
+    expect(cluster.member(lagging).status()?.appliedIndex).toBeGreaterThan(100);
+  });
+
   it('does not slow down for one follower with narrow links', () => {
     const { writes } = new LoadedCluster(protocol, { ...NARROW, narrow: 2 }).offer({ ...OVERLOAD, at: [0, 1] });
     expect(listOutcomes(writes)).toEqual(['applied']);
