@@ -38,7 +38,7 @@ export class CongestionWindow extends SerializableState {
   /** Returns the tolerated queueing delay, as a part of the election timeout. */
   readonly #getQueueFraction: () => number;
   /** The delay without queueing. It rises only with a sample that had the path almost to itself. */
-  #baseDelayUs = 0;
+  #baseDelayUs: number;
   /** Whether even a negligible message takes long. */
   #isDistant = false;
   /** The window that recent samples justify. */
@@ -49,8 +49,9 @@ export class CongestionWindow extends SerializableState {
   /** The largest window that no sample has refuted. */
   #assumedBytes: number;
 
-  constructor(context: WindowContext, maxBytes: number, getQueueFraction: () => number) {
+  constructor(context: WindowContext, maxBytes: number, getQueueFraction: () => number, baseDelayUs = 0) {
     super();
+    this.#baseDelayUs = baseDelayUs;
     this.#context = context;
     this.#maxBytes = maxBytes;
     this.#assumedBytes = maxBytes;

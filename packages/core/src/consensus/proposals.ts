@@ -28,7 +28,7 @@ const MAX_MESSAGE_PROPOSALS = 1024;
  * Limits on the wait for the window, as parts of the proposal timeout. A burst gets time to drain. A queue that outlasts
  * that time is overload, and from then on each proposal waits only briefly.
  */
-const MAX_BURST_FRACTION = 0.6;
+export const MAX_BURST_FRACTION = 0.6;
 const MAX_WAIT_FRACTION = 0.2;
 /** The send time of a proposal after a change of leader. No retransmission timer has this value. */
 const NEW_LEADER = 0;
@@ -91,7 +91,7 @@ export class Proposals extends SerializableState {
   /** Committed proposals that are not applied yet, sorted by index. */
   #awaitingApply: CommittedProposal[] = [];
   #highestSequence = 0;
-  readonly #window: CongestionWindow;
+  readonly window: CongestionWindow;
   /** Size of the pending commands that were sent. */
   #flightBytes = 0;
   /** Size of all members' commands that were committed since this member started. */
@@ -105,7 +105,7 @@ export class Proposals extends SerializableState {
     this.#context = context;
     // A forwarded proposal queues twice, as an entry and as a commit index. With one target, the leader's clients would
     // crowd out the followers'.
-    this.#window = new CongestionWindow(context, MAX_IN_FLIGHT_BYTES, () => (this.#isForwarding ? 1 : 1 / 2));
+    this.window = new CongestionWindow(context, MAX_IN_FLIGHT_BYTES, () => (this.#isForwarding ? 1 : 1 / 2));
   }
 
   add(sequence: number, command: Uint8Array, isUrgent = false): void {
@@ -139,7 +139,7 @@ export class Proposals extends SerializableState {
       return { origin, command };
     };
     if (append === null) {
-      for (const proposals of splitIntoMessages(dueProposals.map(toProposal), this.#window.messageBytes))
+      for (const proposals of splitIntoMessages(dueProposals.map(toProposal), this.window.messageBytes))
         this.#context.send(leader, { type: 'forward', proposals });
       for (const pending of dueProposals) this.#markSent(pending, nowUs + timing.electionTimeoutUs);
       return;
@@ -158,7 +158,7 @@ export class Proposals extends SerializableState {
     const isOverloaded = nowUs - throttledSinceUs > MAX_BURST_FRACTION * timing.proposalTimeoutUs;
     const minDeadlineUs = isOverloaded ? nowUs + (1 - MAX_WAIT_FRACTION) * timing.proposalTimeoutUs : 0;
     const due: PendingProposal[] = [];
-    let freeBytes = this.#window.bytes - this.#flightBytes;
+    let freeBytes = this.window.bytes - this.#flightBytes;
     this.#throttledSinceUs = null;
     for (const pending of this.#pending.values()) {
       if (pending.transmission !== null) {
@@ -179,7 +179,7 @@ export class Proposals extends SerializableState {
 
   /** Whether load explains that a proposal is not committed yet. A copy would then only lengthen the queue. */
   #mayBeQueued(transmission: Transmission): boolean {
-    const isOverdue = this.#context.nowUs - transmission.sentAtUs >= 3 * this.#window.targetDelayUs;
+    const isOverdue = this.#context.nowUs - transmission.sentAtUs >= 3 * this.window.targetDelayUs;
     return !isOverdue && this.#getLoadSince(transmission) > CHEAP_RETRANSMISSION_BYTES;
   }
 
@@ -245,7 +245,7 @@ export class Proposals extends SerializableState {
     if (pending.transmission === null) return;
     const { sentAtUs, flightBytes } = pending.transmission;
     const otherBytes = this.#getLoadSince(pending.transmission) - command.length;
-    this.#window.onAcknowledged({ sentAtUs, bytes: command.length, flightBytes, otherBytes });
+    this.window.onAcknowledged({ sentAtUs, bytes: command.length, flightBytes, otherBytes });
   }
 
   onApplied(index: number): void {
@@ -264,7 +264,7 @@ export class Proposals extends SerializableState {
     const { nowUs } = this.#context;
     const expired = [...this.#pending.values()].filter((pending) => pending.deadlineUs <= untilUs);
     for (const pending of expired) {
-      if (pending.transmission !== null) this.#window.onTimeout();
+      if (pending.transmission !== null) this.window.onTimeout();
       this.#reject(pending, pending.transmission === null ? 'NoLeader' : 'Unknown');
     }
     const unapplied = this.#awaitingApply.filter(({ deadlineUs }) => deadlineUs <= nowUs);
@@ -312,7 +312,7 @@ export class Proposals extends SerializableState {
     this.#committedBytes = field(varint, this.#committedBytes);
     this.#throttledSinceUs = field(varintOr(null), this.#throttledSinceUs);
     this.#isForwarding = field(bool, this.#isForwarding);
-    this.#window.serializeFields(field);
+    this.window.serializeFields(field);
     this.#awaitingApply = field(list(committedProposalCodec), this.#awaitingApply);
   }
 }

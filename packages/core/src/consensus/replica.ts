@@ -337,12 +337,23 @@ export interface ReplicaStatus {
 export interface Replica<Message> {
   /** The driver derives its own time limits from this. Default: `DEFAULT_TIMING`. */
   readonly timing?: Timing;
+  /** Lets a caller cut large work into proposals that suit the links. Default: no limits. */
+  readonly proposalWindow?: ProposalWindow;
   step(nowUs: number, event: ReplicaEvent<Message>): void;
+  /** Returns the message without the entries that a follower would append. */
+  removeEntries?(message: Message): Message;
   /** The time at which the replica needs the next `tick`. */
   deadlineUs(): number;
   status(): ReplicaStatus;
   save(writer: ByteWriter): void;
   load(reader: ByteReader): void;
+}
+
+export interface ProposalWindow {
+  /** How much may be in flight before a proposal has to wait. */
+  readonly bytes: number;
+  /** The size up to which one command does not hold up heartbeats. */
+  readonly messageBytes: number;
 }
 
 export interface Codec<Message> {

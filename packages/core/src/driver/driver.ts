@@ -21,7 +21,14 @@ import {
   serializeNested,
   varint,
 } from '../consensus/codecs.ts';
-import type { Effect, MembershipChange, Replica, ReplicaEvent, WriteSequenceNumber } from '../consensus/replica.ts';
+import type {
+  Effect,
+  MembershipChange,
+  ProposalWindow,
+  Replica,
+  ReplicaEvent,
+  WriteSequenceNumber,
+} from '../consensus/replica.ts';
 import { DEFAULT_TIMING } from '../consensus/timing.ts';
 import { FramesAwaitingSync, Log } from '../log/index.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
@@ -140,6 +147,10 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
   /** Number of frames that could not be decoded. They are ignored. */
   get malformedFrames(): number {
     return this.#malformedFrameCount;
+  }
+
+  get proposalWindow(): ProposalWindow | undefined {
+    return this.#replica.proposalWindow;
   }
 
   start(): void {
@@ -365,7 +376,9 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
       this.#malformedFrameCount++;
       return;
     }
-    const { directory, message, cluster } = decoded;
+    const { directory, cluster } = decoded;
+    // The rest of the message still counts as a heartbeat, and the leader retransmits the entries.
+    const message = (this.#applier.isFull ? this.#replica.removeEntries?.(decoded.message) : null) ?? decoded.message;
     this.#options.observer?.onMessage(from, message);
     this.#step({ type: 'receive', from, directory, message, cluster });
   }

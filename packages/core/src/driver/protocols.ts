@@ -1,4 +1,5 @@
 /** The registry of replication protocols. No other production code refers to a specific protocol. */
+
 import { assert } from '../base/assert.ts';
 import { ByteReader } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
@@ -6,6 +7,7 @@ import type { LogProtocol, ReplicaOptions } from '../consensus/log-protocol.ts';
 import { PAXOS } from '../consensus/paxos/protocol.ts';
 import { readPbftMessage, type Signer } from '../consensus/pbft/index.ts';
 import { RAFT } from '../consensus/raft/protocol.ts';
+import type { ProposalWindow } from '../consensus/replica.ts';
 import type { Rules } from '../consensus/rules-version.ts';
 import { Driver } from './driver.ts';
 import { decodeFrame } from './frame.ts';
@@ -16,8 +18,10 @@ import { PbftDriver } from './pbft/driver.ts';
 /** A driver with its message type erased. Only the protocol needs that type. */
 export type AnyDriver<Result, Query, Answer> = Omit<
   Pick<Driver<never, Result, Query, Answer>, keyof Driver<never, Result, Query, Answer>>,
-  'save' | 'load' | 'snapshotSoon' | 'withdraw'
+  'save' | 'load' | 'snapshotSoon' | 'withdraw' | 'proposalWindow'
 > & {
+  /** Absent for PBFT. */
+  readonly proposalWindow?: ProposalWindow | undefined;
   /** Rejects a proposal that was not sent yet. Absent for PBFT. */
   readonly withdraw?: (id: number) => void;
   /** Requests an early snapshot. Absent for PBFT, which takes checkpoints only at agreed sequence numbers. */

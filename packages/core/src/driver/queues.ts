@@ -65,6 +65,11 @@ export const writeGroupCodec = record<WriteGroup>({
  */
 const MAX_BYTES_PER_ITERATION = 128 * 1024;
 const ENTRY_OVERHEAD_BYTES = 128;
+const MAX_QUEUED_BYTES = 64 * 1024 * 1024;
+
+function sizeOfEntry({ command }: Entry): number {
+  return ENTRY_OVERHEAD_BYTES + command.length;
+}
 
 interface QueuedEntry {
   readonly entry: Entry;
@@ -82,6 +87,7 @@ export class Applier<Result> extends SerializableState {
   readonly #machine: Pick<BaseStateMachine<Result, unknown, unknown>, 'appliedIndex' | 'apply' | 'prepare'>;
   readonly #mayApply: () => boolean;
   #queue: QueuedEntry[] = [];
+  #queuedBytes = 0;
   /** Whether the last batch stopped early and left entries for the next iteration to apply. */
   hasReadyEntries = false;
 
@@ -95,6 +101,11 @@ export class Applier<Result> extends SerializableState {
     return this.#queue.length === 0;
   }
 
+  /** Whether the store is so far behind that a follower must take no more entries, which would fill its memory. */
+  get isFull(): boolean {
+    return this.#queuedBytes >= MAX_QUEUED_BYTES;
+  }
+
   /** The index of the last queued entry, or 0. */
   get lastIndex(): number {
     return this.#queue.at(-1)?.entry.index ?? 0;
@@ -102,6 +113,7 @@ export class Applier<Result> extends SerializableState {
 
   add(entry: Entry, barrier: WriteSequenceNumber): void {
     this.#queue.push({ entry, barrier });
+    this.#queuedBytes += sizeOfEntry(entry);
   }
 
   /**
@@ -123,21 +135,27 @@ export class Applier<Result> extends SerializableState {
       if (this.hasReadyEntries) break;
       assert(entry.index === this.#machine.appliedIndex() + 1, 'entries are applied in order, without a gap');
       onApplied(entry, this.#machine.apply(entry));
-      remainingBytes -= ENTRY_OVERHEAD_BYTES + entry.command.length;
+      remainingBytes -= sizeOfEntry(entry);
       appliedCount++;
     }
-    this.#queue = this.#queue.slice(appliedCount);
+    if (appliedCount > 0) this.#queue = this.#queue.slice(appliedCount);
+    this.#queuedBytes -= MAX_BYTES_PER_ITERATION - remainingBytes;
     return appliedCount;
   }
 
   /** Drops the entries that a snapshot at `index` contains. */
   dropThrough(index: number): void {
-    this.#queue = this.#queue.filter(({ entry }) => entry.index > index);
+    this.#replaceQueue(this.#queue.filter(({ entry }) => entry.index > index));
     this.hasReadyEntries = false;
+  }
+
+  #replaceQueue(queue: QueuedEntry[]): void {
+    this.#queue = queue;
+    this.#queuedBytes = queue.reduce((sum, { entry }) => sum + sizeOfEntry(entry), 0);
   }
 
   /** Saves or restores this object's state: `field` serializes or deserializes each field. */
   serializeFields(field: FieldSerializer): void {
-    this.#queue = field(list(queuedEntryCodec), this.#queue);
+    this.#replaceQueue(field(list(queuedEntryCodec), this.#queue));
   }
 }

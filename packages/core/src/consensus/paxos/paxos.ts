@@ -25,6 +25,7 @@ import type {
   Entry,
   MembershipChange,
   Outbox,
+  ProposalWindow,
   Replica,
   ReplicaCommand,
   ReplicaEvent,
@@ -192,6 +193,14 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
     if (command.type === 'abandonProposals') return this.#proposals.abandon();
     this.#proposals.expire(Number.POSITIVE_INFINITY);
     this.#reads.expire(Number.POSITIVE_INFINITY);
+  }
+
+  get proposalWindow(): ProposalWindow {
+    return this.#proposals.window;
+  }
+
+  removeEntries(message: PaxosMessage): PaxosMessage {
+    return message.type === 'accept' ? { ...message, entries: [] } : message;
   }
 
   deadlineUs(): number {

@@ -23,13 +23,21 @@ import { Eligibility } from '../eligibility.ts';
 import { Proposals } from '../proposals.ts';
 import { Reads } from '../reads.ts';
 import { Registration } from '../registration.ts';
-import type { Outbox, Replica, ReplicaCommand, ReplicaEvent, ReplicaStatus, WriteSequenceNumber } from '../replica.ts';
+import type {
+  Outbox,
+  ProposalWindow,
+  Replica,
+  ReplicaCommand,
+  ReplicaEvent,
+  ReplicaStatus,
+  WriteSequenceNumber,
+} from '../replica.ts';
 import { ReplicaContext } from '../replica-context.ts';
 import { SnapshotReceiver } from '../snapshot-receiver.ts';
 import { stopAsRemovedEffect } from '../stopped-members.ts';
 import { SuspectLog } from '../suspect-log.ts';
 import { DEFAULT_TIMING, type Timing } from '../timing.ts';
-import { AppendEntries } from './append-entries.ts';
+import { AppendEntries, NO_REPLY } from './append-entries.ts';
 import { Election } from './election.ts';
 import { Leadership, type LeadershipOptions } from './leadership.ts';
 import { Membership } from './membership.ts';
@@ -192,6 +200,16 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
     if (command.type === 'abandonProposals') return this.#proposals.abandon();
     this.#proposals.expire(Number.POSITIVE_INFINITY);
     this.#reads.expire(Number.POSITIVE_INFINITY);
+  }
+
+  get proposalWindow(): ProposalWindow {
+    return this.#proposals.window;
+  }
+
+  removeEntries(message: RaftMessage): RaftMessage {
+    if (message.type !== 'append' || message.entries.length === 0) return message;
+    // After a reply, the leader would send the entries again at once.
+    return { ...message, entries: [], round: NO_REPLY };
   }
 
   deadlineUs(): number {
