@@ -145,12 +145,12 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
   }
 
   #createBatcher(): RequestBatcher {
-    const { viewTimeoutUs, proposalTimeoutUs } = pbftTiming(this.#options.timing ?? {});
+    const { viewTimeoutUs } = pbftTiming(this.#options.timing ?? {});
     return new RequestBatcher({
       members: this.#members,
       signer: this.#signer,
       retryTimeoutUs: viewTimeoutUs / 4,
-      timeoutUs: proposalTimeoutUs,
+      timing: { ...DEFAULT_TIMING, ...this.#options.timing },
       getClientId: (client) => this.#clientId(client),
       send: (to, request) => this.#send(to, encodeRequest(request)),
       reject: (...args) => this.#reject(...args),
@@ -367,7 +367,10 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
   /** Responds to the callers of all confirmed batches that this member has also executed. */
   #respondToCallers(): void {
     const index = this.#options.stateMachine.appliedIndex();
-    const batches = [...this.#confirmedBatches, ...this.#batcher.takeConfirmed()];
+    const batches = [
+      ...this.#confirmedBatches,
+      ...this.#batcher.takeConfirmed(this.#options.world.clock.monotonicUs()),
+    ];
     const isExecuted = ({ receipt }: ConfirmedBatch): boolean => decodeReceipt(receipt).index <= index;
     this.#confirmedBatches = batches.filter((batch) => !isExecuted(batch));
     for (const batch of batches.filter(isExecuted)) this.#settle(batch);

@@ -14,8 +14,11 @@ import {
   serializeNested,
   varint,
 } from '../../consensus/codecs.ts';
+import { CongestionWindow, type DelaySample } from '../../consensus/congestion-window.ts';
 import { PbftClient, type PbftClientOptions } from '../../consensus/pbft/index.ts';
+import { MAX_BURST_FRACTION } from '../../consensus/proposals.ts';
 import type { Rejection } from '../../consensus/replica.ts';
+import type { Timing } from '../../consensus/timing.ts';
 import { type BatchedCommand, COMMANDS_MAX, encodeCommandBatch } from './executor.ts';
 
 export const CLIENT_POOL_SIZE = 16;
@@ -33,7 +36,7 @@ interface PendingRequest {
   wasSent: boolean;
 }
 
-interface SentBatch {
+interface SentBatch extends DelaySample {
   readonly batchId: number;
   readonly commandIds: readonly number[];
   readonly readIds: readonly number[];
@@ -50,14 +53,22 @@ const pendingRequestCodec = record<PendingRequest>({
   command: orNull(bytes),
   wasSent: bool,
 });
-const SENT_BATCH_FIELDS = { batchId: varint, commandIds: list(varint), readIds: list(varint) };
+const SENT_BATCH_FIELDS = {
+  batchId: varint,
+  commandIds: list(varint),
+  readIds: list(varint),
+  sentAtUs: varint,
+  bytes: varint,
+  flightBytes: varint,
+  otherBytes: varint,
+};
 export const confirmedBatchCodec = record<ConfirmedBatch>({ ...SENT_BATCH_FIELDS, receipt: bytes });
 
 export interface RequestBatcherOptions
   extends Pick<PbftClientOptions, 'members' | 'signer' | 'retryTimeoutUs' | 'send'> {
   /** Returns the client ID for an index in this member's pool. */
   readonly getClientId: (poolIndex: number) => number;
-  readonly timeoutUs: number;
+  readonly timing: Timing;
   readonly reject: (id: number, reason: Rejection, isRead: boolean) => void;
 }
 
@@ -84,10 +95,15 @@ export class RequestBatcher extends SerializableState {
   /** Whether a batch is due even if it is empty. */
   #isProbeDue = false;
   #confirmedBatches: ConfirmedBatch[] = [];
+  readonly #windowContext: { nowUs: number; readonly syncUs: number; readonly timing: Timing };
+  /** A client never gives up its batch, so everything in flight has to commit before the cluster recovers. */
+  readonly #window: CongestionWindow;
 
   constructor(options: RequestBatcherOptions) {
     super();
     this.#options = options;
+    this.#windowContext = { nowUs: 0, syncUs: 0, timing: options.timing };
+    this.#window = new CongestionWindow(this.#windowContext, CLIENT_POOL_SIZE * MAX_BATCH_BYTES, () => 1 / 2);
   }
 
   begin(incarnation: number): void {
@@ -99,7 +115,7 @@ export class RequestBatcher extends SerializableState {
   add(nowUs: number, id: number, command: Uint8Array | null): void {
     this.#highestId = id;
     if (this.#pending.size >= PENDING_MAX) return this.#options.reject(id, 'Overloaded', command === null);
-    const pending = { id, command, deadlineUs: nowUs + this.#options.timeoutUs, wasSent: false };
+    const pending = { id, command, deadlineUs: nowUs + this.#options.timing.proposalTimeoutUs, wasSent: false };
     this.#pending.set(id, pending);
     this.#unsent.push(pending);
   }
@@ -123,9 +139,11 @@ export class RequestBatcher extends SerializableState {
   }
 
   /** Returns the batches that were confirmed since the last call. */
-  takeConfirmed(): readonly ConfirmedBatch[] {
+  takeConfirmed(nowUs: number): readonly ConfirmedBatch[] {
     const confirmed = this.#confirmedBatches;
     this.#confirmedBatches = [];
+    this.#windowContext.nowUs = nowUs;
+    for (const batch of confirmed) this.#window.onAcknowledged(batch);
     return confirmed;
   }
 
@@ -140,7 +158,9 @@ export class RequestBatcher extends SerializableState {
   }
 
   tick(nowUs: number): void {
+    this.#windowContext.nowUs = nowUs;
     for (const client of this.#clients) client.onTick(nowUs);
+    if (this.#isWindowFull) this.#shedLoad(nowUs);
     this.expire(nowUs);
     for (const [i, client] of this.#clients.entries()) {
       if (!this.#hasWork) return;
@@ -148,6 +168,15 @@ export class RequestBatcher extends SerializableState {
       const { operation, ...sentBatch } = this.#buildNextBatch();
       this.#batchesInFlight[i] = sentBatch;
       client.submit(nowUs, operation);
+    }
+  }
+
+  /** Rejects the requests that have waited too long for the window, while their outcome is still known. */
+  #shedLoad(nowUs: number): void {
+    const minDeadlineUs = nowUs + (1 - MAX_BURST_FRACTION) * this.#options.timing.proposalTimeoutUs;
+    for (const { id, deadlineUs, command } of this.#unsent) {
+      if (deadlineUs > minDeadlineUs) break;
+      if (this.settle(id)) this.#options.reject(id, 'Overloaded', command === null);
     }
   }
 
@@ -167,7 +196,16 @@ export class RequestBatcher extends SerializableState {
   }
 
   get #hasWork(): boolean {
-    return this.#unsent.length > 0 || this.#termToRequest > 0 || this.#isProbeDue;
+    const hasRequests = this.#unsent.length > 0 && !this.#isWindowFull;
+    return hasRequests || this.#termToRequest > 0 || this.#isProbeDue;
+  }
+
+  get #isWindowFull(): boolean {
+    return this.#flightBytes >= this.#window.bytes;
+  }
+
+  get #flightBytes(): number {
+    return this.#batchesInFlight.reduce((sum, batch) => sum + (batch?.bytes ?? 0), 0);
   }
 
   /** When the next iteration is due, if no input arrives first. */
@@ -183,10 +221,10 @@ export class RequestBatcher extends SerializableState {
     const readIds: number[] = [];
     let bytes = 0;
     let takenCount = 0;
+    const maxBytes = Math.min(MAX_BATCH_BYTES, this.#window.bytes - this.#flightBytes);
     for (const pending of this.#unsent) {
       const { id: sequence, command } = pending;
-      const isFull =
-        commands.length === COMMANDS_MAX || (bytes > 0 && bytes + (command?.length ?? 0) > MAX_BATCH_BYTES);
+      const isFull = commands.length === COMMANDS_MAX || (bytes > 0 && bytes + (command?.length ?? 0) > maxBytes);
       if (isFull) break;
       takenCount++;
       pending.wasSent = true;
@@ -208,7 +246,10 @@ export class RequestBatcher extends SerializableState {
       requestedTerm,
       commands,
     });
-    return { batchId, commandIds: commands.map(({ sequence }) => sequence), readIds, operation };
+    // The other members' requests are unknown here. If this member's own have to wait, the cluster is not idle.
+    const otherBytes = this.#unsent.length > 0 ? MAX_BATCH_BYTES : this.#flightBytes;
+    const sample = { sentAtUs: this.#windowContext.nowUs, bytes, flightBytes: this.#flightBytes + bytes, otherBytes };
+    return { ...sample, batchId, commandIds: commands.map(({ sequence }) => sequence), readIds, operation };
   }
 
   /** The request ID up to which all requests have a final outcome. */
@@ -247,6 +288,7 @@ export class RequestBatcher extends SerializableState {
     this.#lastRequestedTerm = field(varint, this.#lastRequestedTerm);
     this.#isProbeDue = field(bool, this.#isProbeDue);
     this.#confirmedBatches = field(list(confirmedBatchCodec), this.#confirmedBatches);
+    this.#window.serializeFields(field);
     for (const client of this.#clients) serializeNested(field, client);
   }
 }
