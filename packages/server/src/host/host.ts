@@ -8,6 +8,7 @@ import {
   injectByzantineFault,
   protocolOf,
 } from '@polder/core';
+import type { ProposalWindow } from '@polder/core/internal';
 import { CHANNELS } from '../base/channels.ts';
 import { asError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
@@ -309,6 +310,10 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       this.#recovery.recordIfComplete(this.status());
       this.#emitter.replayLatest();
     });
+  }
+
+  get proposalWindow(): ProposalWindow | undefined {
+    return this.#driver.proposalWindow;
   }
 
   /** Returns the driver's status. It is cached between ticks, because every response reads it. */

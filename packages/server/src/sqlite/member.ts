@@ -107,6 +107,10 @@ export class SqliteMember implements WritingMember {
     }
   }
 
+  get proposalWindow(): WritingMember['proposalWindow'] {
+    return this.host.proposalWindow;
+  }
+
   propose(command: Uint8Array): ReturnType<WritingMember['propose']> {
     return this.publicApi.proposeAt(command);
   }

@@ -131,9 +131,10 @@ export class BatchExecutor {
    * do so again in each rerun.
    */
   async #propose(batch: Batch): Promise<boolean> {
+    const isAbandoned = (): boolean => !batch.outcomes.some(({ id }) => this.calls.has(id.sequence));
     for (;;) {
       try {
-        return await proposeBatch(this.#member, batch, { signal: this.#member.closeSignal });
+        return await proposeBatch(this.#member, batch, { signal: this.#member.closeSignal, isAbandoned });
       } catch (error) {
         if (!(error instanceof OperationError) || error.outcome !== 'notApplied') throw error;
         await sleep(this.#member.clock, RETRY_MS);

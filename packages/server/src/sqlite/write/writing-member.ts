@@ -1,4 +1,5 @@
 import type { Network } from '@polder/core';
+import type { ProposalWindow } from '@polder/core/internal';
 import type { Clock } from '../../base/clock.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { TransportLogger } from '../../transport/logger.ts';
@@ -16,6 +17,7 @@ export interface WritingMember {
   readonly leader: number;
   /** The state machine if it is ready to create batches, otherwise null. */
   readonly writableMachine: SqliteMachine | null;
+  readonly proposalWindow?: ProposalWindow | undefined;
   /** Resolves once this member has applied the command, with whether it took effect. */
   propose(command: Uint8Array): Promise<{ readonly index: number; readonly result: boolean }>;
   /** Resolves once this member has applied everything that was committed before the call. */
