@@ -14,7 +14,7 @@ import type { RegisterMessage } from './message.ts';
 import { sizeOfState, unpack } from './packing.ts';
 import { currentVersions } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
-import { compareTags, hasValue, PAGE_BYTES, type Tag, type Version } from './version.ts';
+import { compareTags, hasValue, type Tag, type Version } from './version.ts';
 
 /** The `operation` of the audit's `list` messages. No client request has this number. */
 export const AUDIT_OPERATION = 0;
@@ -137,13 +137,14 @@ export class Audit extends SerializableState {
   }
 
   #sendRepair(to: number, kind: Kind, repair: Repair): void {
-    const versions = this.#readRepairPage(kind, repair);
+    if (this.#context.isLinkFull(to)) return;
+    const versions = this.#readRepairPage(kind, repair, this.#context.getPageBytes(to));
     const collected = this.#context.store.collectedThrough;
     if (versions.length > 0)
       this.#context.send(to, { type: 'repair', range: ALL_TIME, collected, wants: false, versions });
   }
 
-  #readRepairPage(kind: Kind, repair: Repair): Version[] {
+  #readRepairPage(kind: Kind, repair: Repair, maxBytes: number): Version[] {
     const { store, timing, limits } = this.#context;
     const limit = Math.min(limits.turnKeys, (VERSIONS_PER_SECOND[kind] * timing.retryUs) / 1_000_000);
     const versions: Version[] = [];
@@ -154,7 +155,7 @@ export class Audit extends SerializableState {
         stripe === repair.stripe ? repair.key : '',
         limits.turnKeys,
       )) {
-        if (versions.length >= limit || sizeBytes >= PAGE_BYTES) {
+        if (versions.length >= limit || sizeBytes >= maxBytes) {
           Object.assign(repair, { stripe, key });
           return versions;
         }

@@ -21,12 +21,14 @@ interface PeerHints {
   /** Hints by dot (a write's origin and sequence number), oldest first. */
   readonly byDot: Map<string, Hint>;
   sizeBytes: number;
+  pausedUntilUs: number;
 }
 
 const HINT = record<Hint>({ version: VERSION, sentUs: varint, retransmissions: varint });
 const PEER_HINTS = record<PeerHints>({
   byDot: mapBy(({ version }: Hint) => formatDot(version), HINT),
   sizeBytes: varint,
+  pausedUntilUs: varint,
 });
 
 /** Hinted handoff: keeps new versions for each peer, and retransmits them until the peer acknowledges them. */
@@ -57,7 +59,7 @@ export class Hints extends SerializableState {
     const { now, timing, peers } = this.#context;
     if (this.backlog === 0 && peers.length > 0) this.#nextRetransmitUs = now.monotonicUs + timing.retryUs;
     for (const peer of peers) {
-      const hints = this.#hints.get(peer) ?? { byDot: new Map<string, Hint>(), sizeBytes: 0 };
+      const hints = this.#hints.get(peer) ?? { byDot: new Map<string, Hint>(), sizeBytes: 0, pausedUntilUs: 0 };
       this.#hints.set(peer, hints);
       if (!hints.byDot.has(dot)) hints.sizeBytes += sizeBytes;
       hints.byDot.set(dot, { version, sentUs: now.monotonicUs, retransmissions: 0 });
@@ -93,9 +95,10 @@ export class Hints extends SerializableState {
     if (this.deadlineUs() > now.monotonicUs) return;
     this.#nextRetransmitUs = now.monotonicUs + timing.retryUs;
     for (const [peer, hints] of this.#hints) {
+      if (hints.pausedUntilUs > now.monotonicUs) continue;
       let remaining = MAX_RETRANSMIT_BATCH;
       for (const hint of hints.byDot.values()) {
-        if (remaining-- === 0) break;
+        if (remaining-- === 0 || this.#context.isLinkFull(peer)) break;
         this.#retransmit(peer, hint);
       }
     }
@@ -107,6 +110,13 @@ export class Hints extends SerializableState {
     hint.sentUs = now.monotonicUs;
     hint.retransmissions++;
     this.#context.send(peer, { type: 'push', version: hint.version });
+  }
+
+  /** A narrow link is better spent on a peer's pull, which skips the values that have been overwritten. */
+  onPageSent(peer: number, isLimitedByLink: boolean): void {
+    const { now, timing } = this.#context;
+    const hints = this.#hints.get(peer);
+    if (hints !== undefined) hints.pausedUntilUs = isLimitedByLink ? now.monotonicUs + timing.awayUs : 0;
   }
 
   onPushAck(peer: number, dot: Dot): void {

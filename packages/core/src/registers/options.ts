@@ -116,6 +116,8 @@ export interface RegistersOptions {
   readonly cluster?: string;
   /** While this returns true, peers' messages that carry values are dropped. Anti-entropy fetches them later. */
   readonly isOutOfMemory?: () => boolean;
+  /** Returns how much could be sent to the peer without waiting. Pages and hints keep within it. Default: no limit. */
+  readonly getFreeBytes?: (peer: number) => number;
   /** The operator's override: a suspect log counts as complete. That may lose acknowledged writes. Default: false. */
   readonly trustLog?: boolean;
   /** Called once for each problem that the operator must solve. */

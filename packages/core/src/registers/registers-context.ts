@@ -1,4 +1,5 @@
 /** The state that all parts of one replica share: options, store, clocks, counters, and the outbox for effects. */
+
 import { assert, defined } from '../base/assert.ts';
 import { type ByteReader, utf8 } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
@@ -14,6 +15,7 @@ import {
   serializeNested,
   varint,
 } from '../consensus/codecs.ts';
+import { NEGLIGIBLE_BYTES } from '../consensus/congestion-window.ts';
 import { initialMembership, type Membership } from '../consensus/epochs.ts';
 import type { WriteSequenceNumber } from '../consensus/replica.ts';
 import { REPLACE_JOURNAL_ADVICE } from '../log/index.ts';
@@ -40,7 +42,7 @@ import { type InitialRecord, initialRecord, REGISTER_RECORD, type RegisterRecord
 import type { FailureCode, RegisterOutcome } from './request.ts';
 import { REGISTER_RULES, type RegisterRules } from './rules.ts';
 import { Store } from './store.ts';
-import { formatOrigin, isExpired, type Tag, type Version } from './version.ts';
+import { formatOrigin, isExpired, PAGE_BYTES, type Tag, type Version } from './version.ts';
 
 const CORRELATION_IDS_PER_BOOT = 2 ** 32;
 const CORRELATION_IDS_PER_MS = 2 ** 10;
@@ -283,6 +285,16 @@ export class RegistersContext extends SerializableState {
 
   get isOutOfMemory(): boolean {
     return this.#options.isOutOfMemory?.() === true;
+  }
+
+  /** Whether another message to the peer would have to wait. */
+  isLinkFull(peer: number): boolean {
+    return this.#options.getFreeBytes?.(peer) === 0;
+  }
+
+  /** Returns the size at which a page for the peer ends, so that it does not hold up a narrow link. */
+  getPageBytes(peer: number): number {
+    return Math.max(NEGLIGIBLE_BYTES, Math.min(PAGE_BYTES, this.#options.getFreeBytes?.(peer) ?? PAGE_BYTES));
   }
 
   /** Returns the policy of the key's bucket. */

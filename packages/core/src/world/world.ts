@@ -27,6 +27,8 @@ export interface Network {
    * the frame afterwards.
    */
   send(peer: number, frame: Uint8Array): void;
+  /** Returns how much could be sent to the peer without waiting for a full link. Default: no limit. */
+  getFreeBytes?(peer: number): number;
   /**
    * Sends buffered frames now, ahead of unrelated work. Without this call, they are sent at the end of the driver
    * iteration.

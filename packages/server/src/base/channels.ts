@@ -30,6 +30,8 @@ export const CHANNELS = {
   sqlite: 9,
 
   // The remaining numbers are reserved for the transport.
+  /** Requests for receipts, and the receipts, by which a sender paces itself (transport/pacer.ts). */
+  receipt: 0xf9,
   /** Filler before a hello, which only a link that carries full-size packets delivers. */
   padding: 0xfa,
   /** The first frame on a connection to a relay (transport/tunnels). */

@@ -1,5 +1,6 @@
 /** A member's connections to its admitted peers, multiplexed into channels. */
 import { assert, type DriverStatus, type Network, protocolOf } from '@polder/core';
+import { CHANNELS } from '../base/channels.ts';
 import { getElectionTimeoutMs } from '../base/timing.ts';
 import { MemberEventLog } from '../causality/member-event-log.ts';
 import { PLAIN_TCP, tlsSockets } from '../transport/peer-sockets.ts';
@@ -44,6 +45,11 @@ export class PeerLinks {
     this.#nameOf = (id) => clusterMembers.byId(id)?.name ?? `member ${id}`;
     if (network === undefined && self.peerPort !== undefined) {
       const electionTimeoutMs = getElectionTimeoutMs(options.timing);
+      const isPaced = (peer: number, channel: number): boolean =>
+        (channel === CHANNELS.registers || (channel === CHANNELS.replica && options.consensus === 'pbft')) &&
+        // The event log pairs each frame with the clock before it, so no frame may wait.
+        eventLog === undefined &&
+        admission.greetingOf(peer)?.sendsReceipts === true;
       this.tcp = new PeerTransport({
         directory,
         admission,
@@ -59,6 +65,7 @@ export class PeerLinks {
         joins: () => clusterMembers.isJoiner,
         peers: clusterMembers.peers(),
         tunnels: options.tunnels === false ? undefined : { electionTimeoutMs, nameOf: this.#nameOf },
+        pacing: { electionTimeoutMs, isPaced },
         directoryOf: (id) => clusterMembers.byId(id)?.directory ?? 0,
         logger,
       });
@@ -83,7 +90,10 @@ export class PeerLinks {
   openChannel(channel: number, onFrame: FrameListener): Network {
     assert(!this.#channels.has(channel), 'the channel is already in use');
     this.#channels.set(channel, onFrame);
-    return { send: (to, frame) => this.#sender.send(to, frame, channel) };
+    return {
+      send: (to, frame) => this.#sender.send(to, frame, channel),
+      getFreeBytes: (to) => this.tcp?.getFreeBytes(to, channel) ?? Infinity,
+    };
   }
 
   /** Returns the ids of the connected peers. */

@@ -82,6 +82,7 @@ export class RegistersEngine {
       trustLog,
       rulesVersion: options.rulesVersion,
       isOutOfMemory: options.isOutOfMemory,
+      getFreeBytes: (peer) => network.getFreeBytes?.(peer) ?? Infinity,
       onWarning: (message) => logger.warn({ store: 'registers' }, message),
       onAnswer: onResponse,
       onStopped: fail,

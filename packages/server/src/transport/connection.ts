@@ -25,6 +25,7 @@ import {
   readPreambleVersion,
 } from './handshake.ts';
 import type { TransportLogger } from './logger.ts';
+import { type Pacer, RECEIPT_FRAME } from './pacer.ts';
 
 export const HANDSHAKE_TIMEOUT_MS = 5_000;
 const TLS_HANDSHAKE_RECORD_TYPE = 0x16;
@@ -33,7 +34,7 @@ export interface ConnectionOptions {
   readonly socket: Socket;
   /**
    * Whether this side opened the connection. The dialling side sends its hello first, and then frames; the accepting
-   * side only receives frames.
+   * side answers only with receipts.
    */
   readonly isOutbound: boolean;
   /** Whether this side opened the connection through a tunnel. */
@@ -65,6 +66,11 @@ export class Connection {
   isRelayed: boolean;
   /** When the latest bytes arrived. */
   lastReadAtMs = 0;
+  /** How long connecting and the handshake took. That is at least two round trips. */
+  openingMs = 0;
+  readonly #createdAtMs = performance.now();
+  /** Set by the sender with its first paced frame. It gets this connection's receipts. */
+  pacer: Pacer | null = null;
   readonly #options: ConnectionOptions;
   readonly #reader = new FrameReader(MAX_HANDSHAKE_FRAME_BYTES);
   readonly #preamble = new Uint8Array(PREAMBLE_BYTES);
@@ -125,6 +131,7 @@ export class Connection {
   /** Closes the connection after everything written has been sent. */
   flushAndClose(): void {
     const { socket } = this.#options;
+    this.pacer?.drain();
     socket.end(() => socket.destroy());
   }
 
@@ -179,6 +186,8 @@ export class Connection {
     this.#completeHandshake(null);
     if (this.#isClosed) return;
     if (this.#peerHello === null) return this.#onHandshake(result.channel, result.payload);
+    if (result.channel === CHANNELS.receipt)
+      return this.#options.isOutbound ? this.pacer?.onReceipt() : this.write(RECEIPT_FRAME);
     const isControlFrame = result.channel === CHANNELS.hello || result.channel === CHANNELS.rejection;
     // Frames flow only from the dialling side to the accepting side. The exception is a probe, which gets a greeting.
     const mayReceive = !this.#options.isOutbound || this.#options.to === ANY_MEMBER;
@@ -229,6 +238,7 @@ export class Connection {
     if (rejection !== null) return this.#reject(rejection);
     clearTimeout(this.#handshakeTimer);
     this.#peerHello = hello;
+    this.openingMs = this.lastReadAtMs - this.#createdAtMs;
     this.#reader.maxBytes = MAX_FRAME_BYTES;
     if (!isOutbound) this.#sendHello(hello.member, hello.to === ANY_MEMBER);
     onOpen(hello);

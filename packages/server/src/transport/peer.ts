@@ -6,6 +6,7 @@ import type { Hello } from './handshake.ts';
 import { FailureDetector, KEEP_ALIVE_FRAME, KEEP_ALIVE_INTERVAL_MS } from './keep-alive.ts';
 import { FaultyLink } from './link-faults.ts';
 import { RateLimitedLogger, type TransportLogger } from './logger.ts';
+import { Pacer, RECEIPT_FRAME } from './pacer.ts';
 import type { PeerSockets } from './peer-sockets.ts';
 import { Tunnel, type TunnelOptions } from './tunnels/tunnel.ts';
 
@@ -28,12 +29,19 @@ export interface ConnectionHandlers {
   readonly onClose: (wasOpen: boolean) => void;
 }
 
+export interface PacingOptions {
+  readonly electionTimeoutMs: number;
+  /** Must return false for a peer whose release sends no receipts. */
+  readonly isPaced: (peer: number, channel: number) => boolean;
+}
+
 export interface PeerOptions {
   readonly id: number;
   readonly counters: TransportCounters;
   readonly logger: TransportLogger;
   readonly random: () => number;
   readonly maxQueueBytes: number;
+  readonly pacing: PacingOptions | undefined;
   readonly connect: PeerSockets['connect'];
   /** Performs the handshake on a new outgoing connection. */
   readonly handshake: (
@@ -243,13 +251,43 @@ export class Peer {
       return;
     }
     // Drop the new frame, because the queued ones are in order and may still be useful.
-    if (connection.queuedBytes + frame.length > maxQueueBytes) {
-      counters.droppedQueueFull++;
-      this.#sendFailures++;
-      return;
-    }
+    if (connection.queuedBytes + frame.length > maxQueueBytes) return this.#countOverflow();
+    const buffers = toFrameBuffers(channel, frame);
+    const pacer = this.#findPacer(connection, channel);
+    if (pacer === null) this.#write(connection, buffers);
+    else pacer.send(buffers);
+  }
+
+  /** Returns how much a channel could send without waiting. That is unlimited unless it is paced. */
+  getFreeBytes(channel: number): number {
+    const connection = this.#sendingConnection;
+    return (connection && this.#findPacer(connection, channel))?.freeBytes ?? Infinity;
+  }
+
+  #findPacer(connection: Connection, channel: number): Pacer | null {
+    const { pacing, maxQueueBytes } = this.#options;
+    if (pacing?.isPaced(this.id, channel) !== true) return null;
+    connection.pacer ??= new Pacer({
+      electionTimeoutMs: pacing.electionTimeoutMs,
+      roundTripMs: connection.openingMs / 2,
+      maxBytes: maxQueueBytes,
+      nowMs: () => performance.now(),
+      write: (buffers) => this.#write(connection, buffers),
+      requestReceipt: () => connection.write(RECEIPT_FRAME),
+      onDropped: () => this.#countOverflow(),
+    });
+    return connection.pacer;
+  }
+
+  #countOverflow(): void {
+    this.#options.counters.droppedQueueFull++;
+    this.#sendFailures++;
+  }
+
+  #write(connection: Connection, buffers: readonly Uint8Array[]): void {
+    const { counters } = this.#options;
     counters.framesSent++;
-    for (const piece of toFrameBuffers(channel, frame)) {
+    for (const piece of buffers) {
       counters.bytesSent += piece.length;
       this.#bytesSent += piece.length;
       connection.write(piece);

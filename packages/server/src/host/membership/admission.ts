@@ -84,6 +84,8 @@ interface Greeting {
   readonly backupId?: number | undefined;
   /** Whether an operator has asked for the peer's replacement. */
   readonly isOperatorRequest?: boolean;
+  /** Whether the peer answers requests for receipts. Releases up to 0.5.0 do not. */
+  readonly sendsReceipts?: boolean;
 }
 
 type NamedNotice = ReplacementNotice & { readonly name: string };
@@ -298,6 +300,7 @@ export class Admission implements RulesPeers {
     writer.bool(true); // `supportsExtendedSnapshots`
     writer.varint(this.#options.restoreGuard?.backupId ?? NO_BACKUP);
     writer.bool(this.#ownReplacement?.isOperatorRequest ?? false);
+    writer.bool(true); // `sendsReceipts`
     return writer.finish();
   }
 
@@ -600,6 +603,7 @@ function decodeGreeting(frame: Uint8Array): (Greeting & { readonly requestsReply
       supportsExtendedSnapshots,
       backupId,
       isOperatorRequest: reader.remaining > 0 && reader.bool(),
+      sendsReceipts: reader.remaining > 0 && reader.bool(),
     };
   } catch (error) {
     if (error instanceof PolderError) return undefined;

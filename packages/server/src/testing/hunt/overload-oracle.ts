@@ -5,7 +5,6 @@ import { Oracle } from './oracle.ts';
 const SECOND_US = 1_000_000;
 const POLL_US = 100_000;
 const RECOVERY_US = 10 * SECOND_US;
-const MEMBERS = [1, 2, 3];
 const LINKS = [
   { bytesPerSecond: 100_000, valueBytes: 8_000 },
   { bytesPerSecond: 1_250_000, valueBytes: 50_000 },
@@ -26,8 +25,9 @@ export class OverloadOracle extends Oracle {
   #counts = { applied: 0, appliedInTime: 0, notApplied: 0, unknown: 0 };
 
   /** `overrides` replace parts of the configuration that the seed draws. */
-  constructor(simulation, { faultPhaseUs, overrides }) {
+  constructor(simulation, { faultPhaseUs, memberCount, overrides }) {
     super(simulation, { faultPhaseUs });
+    this.ids = Array.from({ length: memberCount }, (_, index) => index + 1);
     this.config = {
       seconds: 60,
       consensus: this.pick(['raft', 'paxos']),
@@ -35,6 +35,9 @@ export class OverloadOracle extends Oracle {
       factor: this.pick([2, 5, 10]),
       clients: this.pick(['all', 'all', 'all', 'leader', 'follower', 'followers', 'wide']),
       burstMs: this.pick([20, 20, 100, 500]),
+      keys: 20,
+      target: 'store',
+      level: this.pick(['strong', 'causal', 'eventual', 'weak']),
       ...overrides,
     };
     // Simulated HTTP/2 is too slow for more. Both clients back off by the same rule.
@@ -48,14 +51,20 @@ export class OverloadOracle extends Oracle {
     super.fail(rule, `${sentence}, with ${JSON.stringify(this.config)}`);
   }
 
-  /** If only one member has narrow links, nothing is promised to its clients. */
+  /** If only one member has narrow links, nothing is promised to its clients. PBFT promises only to recover. */
   failAt(member, rule, sentence) {
-    if (member !== this.#narrowMember) this.fail(rule, `m${member}: ${sentence}`);
+    if (member !== this.#narrowMember && this.config.consensus !== 'pbft') this.fail(rule, `m${member}: ${sentence}`);
   }
 
   /** How many writes per second the links carry. */
   get #capacity() {
     return this.config.bytesPerSecond / this.config.valueBytes;
+  }
+
+  /** Below `strong`, the registers accept every write. Each key may then come from both peers, by a pull and an audit. */
+  get #backlogUs() {
+    if (this.config.target === 'store' || this.config.level === 'strong') return 0;
+    return Math.ceil((4 * this.config.keys * this.#writers.length) / this.#capacity) * SECOND_US;
   }
 
   countDueWrites(member) {
@@ -78,17 +87,17 @@ export class OverloadOracle extends Oracle {
   }
 
   #poll() {
-    if (this.phase === 'start' && MEMBERS.every((member) => member in this.members)) this.#begin();
+    if (this.phase === 'start' && this.ids.every((member) => member in this.members)) this.#begin();
     if (this.phase === 'drain' && this.openCalls === 0) return this.#rest();
     this.after(POLL_US, () => this.#poll());
   }
 
   #begin() {
     const { clients, bytesPerSecond, seconds } = this.config;
-    const leader = MEMBERS.find((member) => this.members[member].status().role === 'leader');
-    const followers = MEMBERS.filter((member) => member !== leader);
+    const leader = this.ids.find((member) => this.members[member].status().role === 'leader');
+    const followers = this.ids.filter((member) => member !== leader);
     const [first, second] = followers;
-    this.#writers = { all: MEMBERS, leader: [leader], follower: [first], followers, wide: [leader, first] }[clients];
+    this.#writers = { all: this.ids, leader: [leader], follower: [first], followers, wide: [leader, first] }[clients];
     if (clients === 'wide') this.#narrowMember = second;
     this.after(0, {
       type: 'weather',
@@ -103,23 +112,31 @@ export class OverloadOracle extends Oracle {
   #rest() {
     this.phase = 'rest';
     this.note(JSON.stringify({ ...this.#counts, expiredAfterUs: this.#expiredAfterUs }));
-    this.#judgeOverload();
+    const { target, consensus } = this.config;
+    if (consensus !== 'pbft') this.#judgeLeadership();
+    if (consensus !== 'pbft' && target === 'store') this.#judgeWrites();
     // A member notices the probe at its next burst, and may then take a fifth of a second.
     const burstUs = this.config.burstMs * 1_000;
-    this.after(RECOVERY_US - burstUs, () => (this.phase = 'probe'));
-    this.after(RECOVERY_US + 200_000, () => {
-      const slow = MEMBERS.find((member) => !this.recovered.has(member) && member !== this.#narrowMember);
-      if (slow !== undefined) this.fail('Recovery', `m${slow} is still slow ten seconds after the last try`);
+    const restUs = RECOVERY_US + this.#backlogUs;
+    this.after(restUs - burstUs, () => (this.phase = 'probe'));
+    this.after(restUs + 200_000, () => {
+      const slow = this.ids.find((member) => !this.recovered.has(member) && member !== this.#narrowMember);
+      if (slow !== undefined)
+        this.fail('Recovery', `m${slow} is still slow ${restUs / SECOND_US} s after the last try`);
       this.phase = 'done';
     });
   }
 
-  #judgeOverload() {
+  #judgeLeadership() {
+    if (this.ids.some((member) => this.members[member].status().term !== this.#startStatus.term))
+      this.fail('No election', 'there is a new term');
+  }
+
+  #judgeWrites() {
     const { applied, appliedInTime, notApplied, unknown } = this.#counts;
-    const statuses = MEMBERS.map((member) => this.members[member].status());
+    const statuses = this.ids.map((member) => this.members[member].status());
     const entries = Math.max(...statuses.map(({ lastIndex }) => lastIndex)) - this.#startStatus.lastIndex;
     const possible = this.#capacity * this.config.seconds;
-    if (statuses.some(({ term }) => term !== this.#startStatus.term)) this.fail('No election', 'there is a new term');
     if (appliedInTime < 0.8 * possible) this.fail('Goodput', `only ${appliedInTime} of ${possible} writes succeeded`);
     if (unknown > notApplied / 100) this.fail('Early rejection', `${unknown} tries had an unknown outcome`);
     if (entries > 1.1 * applied) this.fail('No copies', `the log has ${entries} entries for ${applied} writes`);

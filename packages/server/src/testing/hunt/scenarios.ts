@@ -262,20 +262,24 @@ export const soundLinks = linkScenario(
 
 // ── overload ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-const overloadedMembers = await program(locate('overload-program.ts'), { members: 3, operation: () => null });
+const loadOverloadedMembers = (members) => program(locate('overload-program.ts'), { members, operation: () => null });
+const overloadedMembers = { 3: await loadOverloadedMembers(3), 4: await loadOverloadedMembers(4) };
 
 export function createOverload(overrides = {}) {
   // The start, three tries of five seconds, and the recovery.
-  const faultPhaseUs = seconds((overrides.seconds ?? 60) + 30);
-  const create = (simulation) => new OverloadOracle(simulation, { faultPhaseUs, overrides });
+  const faultPhaseUs = seconds((overrides.seconds ?? 60) + 32);
+  const memberCount = overrides.consensus === 'pbft' ? 4 : 3;
+  const create = (simulation) => new OverloadOracle(simulation, { faultPhaseUs, memberCount, overrides });
   const options = { name: 'overload', faultPhaseUs, ...WITHOUT_ROUNDS };
-  return withOracle(overloadedMembers, create, options).eventually('the recovery was judged', {
+  return withOracle(overloadedMembers[memberCount], create, options).eventually('the recovery was judged', {
     withinUs: seconds(1),
     holds: () => findOracle().phase === 'done',
   });
 }
 
 export const overload = createOverload();
+export const registersOverload = createOverload({ target: 'registers' });
+export const pbftOverload = createOverload({ consensus: 'pbft' });
 
 // ── embedded state machines ─────────────────────────────────────────────────────────────────────────────────────────
 

@@ -32,6 +32,20 @@ test.each([
   expect((await run(scenario, { seeds: seedCount({ sample: 1, full: 5 }) })).violations).toEqual([]);
 });
 
+test.each([
+  { target: 'registers', level: 'eventual', factor: 5 },
+  { consensus: 'pbft', factor: 2 },
+])('the cluster recovers from full links with %j', async (config) => {
+  const scenario = createOverload({
+    ...config,
+    bytesPerSecond: 100_000,
+    valueBytes: 8_000,
+    clients: 'all',
+    seconds: 5,
+  });
+  expect((await run(scenario, { seeds: seedCount({ sample: 1, full: 5 }) })).violations).toEqual([]);
+});
+
 test('a seed replays identically', async () => {
   expect((await play(aimedFaults, 1)).hash).toBe((await play(aimedFaults, 1)).hash);
 });
