@@ -121,9 +121,10 @@ class Call {
       !(await limiter.wait(MAX_WAIT_FRACTION * this.#remainingMs(), this.#signal))
     ) {
       this.#throwIfAbortedOrTimedOut('notApplied');
-      const text =
-        'The write was not sent, because the cluster does not keep up with earlier ones. Write less, or retry later.';
-      throw new ClientError('TooManyRequests', 'notApplied', text);
+      throw toClientError(
+        { code: 'TooManyRequests', text: 'too many requests are waiting. Retry later' },
+        'notApplied',
+      );
     }
     let hasSucceeded = false;
     try {
@@ -248,6 +249,6 @@ export function describeOutcome(outcome: Outcome): string {
     : 'The write may have been applied, or may be applied later. Read the key before you retry.';
 }
 
-function toClientError({ code, text }: Failure, outcome: Outcome, cause: unknown): ClientError {
+function toClientError({ code, text }: Pick<Failure, 'code' | 'text'>, outcome: Outcome, cause?: unknown): ClientError {
   return new ClientError(code, outcome, `The request failed: ${text}. ${describeOutcome(outcome)}`, { cause });
 }

@@ -2,14 +2,14 @@ import type { Clock } from '../../support/clock.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 
 const MIN_LIMIT = 16;
-const PERIOD_MS = 1_000;
+const TARGET_DELAY_MS = 1_500;
 /** The limit ends this long after the last sign of overload. */
 const ACTIVE_MS = 5_000;
 
 /**
  * The budget that all writes of a client share, retries included. Rejecting a write costs a member almost as much
  * processor time as committing it, so the excess must stay in the client. After a sign of overload, only as many writes
- * may be in flight as succeeded in the last one to two seconds. By Little's law, they then take about that long.
+ * may be in flight as succeed within `TARGET_DELAY_MS`. By Little's law, they then take about that long.
  */
 export class WriteLimiter {
   readonly #clock: Clock;
@@ -17,9 +17,9 @@ export class WriteLimiter {
   readonly #waiters = new Set<LinkedController>();
   #inFlight = 0;
   #activeUntilMs = -Infinity;
-  #period = 0;
+  #releasedAtMs = 0;
+  /** A count that decays exponentially, so that it tends to the rate times `TARGET_DELAY_MS`. */
   #successes = 0;
-  #previousSuccesses = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -32,7 +32,7 @@ export class WriteLimiter {
 
   tryAcquire(): boolean {
     const isLimited = this.#clock.monotonicMs() < this.#activeUntilMs;
-    if (isLimited && this.#inFlight >= Math.max(MIN_LIMIT, this.#previousSuccesses + this.#successes)) return false;
+    if (isLimited && this.#inFlight >= Math.max(MIN_LIMIT, this.#successes)) return false;
     this.#inFlight++;
     return true;
   }
@@ -49,13 +49,9 @@ export class WriteLimiter {
   }
 
   release(hasSucceeded: boolean): void {
-    const period = Math.floor(this.#clock.monotonicMs() / PERIOD_MS);
-    if (period !== this.#period) {
-      this.#previousSuccesses = period === this.#period + 1 ? this.#successes : 0;
-      this.#successes = 0;
-      this.#period = period;
-    }
-    if (hasSucceeded) this.#successes++;
+    const nowMs = this.#clock.monotonicMs();
+    this.#successes = this.#successes * Math.exp((this.#releasedAtMs - nowMs) / TARGET_DELAY_MS) + Number(hasSucceeded);
+    this.#releasedAtMs = nowMs;
     this.#inFlight--;
     for (const waiter of this.#waiters) {
       if (!this.tryAcquire()) return;
