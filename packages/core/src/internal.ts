@@ -8,7 +8,7 @@ export {
   type SystemErrorClass,
 } from './base/system-errors.ts';
 export { CongestionWindow, type DelaySample } from './consensus/congestion-window.ts';
-export type { ProposalWindow } from './consensus/replica.ts';
+export type { ProposalWindow } from './consensus/proposal-window.ts';
 export { DEFAULT_TIMING } from './consensus/timing.ts';
 export { PART_FILE } from './driver/own-snapshots.ts';
 export { INCOMING_FILE } from './driver/snapshot-install.ts';

@@ -5,7 +5,9 @@
  * Fields named `directory` hold the random id of a member's data directory, which changes when the member is wiped.
  * "Zoo rule" codes refer to the README of the zoo, the collection of injected bugs.
  */
+
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
+import type { ProposalWindow } from './proposal-window.ts';
 import type { Timing } from './timing.ts';
 
 /**
@@ -347,13 +349,6 @@ export interface Replica<Message> {
   status(): ReplicaStatus;
   save(writer: ByteWriter): void;
   load(reader: ByteReader): void;
-}
-
-export interface ProposalWindow {
-  /** How much may be in flight before a proposal has to wait. */
-  readonly bytes: number;
-  /** The size up to which one command does not hold up heartbeats. */
-  readonly messageBytes: number;
 }
 
 export interface Codec<Message> {

@@ -21,14 +21,8 @@ import {
   serializeNested,
   varint,
 } from '../consensus/codecs.ts';
-import type {
-  Effect,
-  MembershipChange,
-  ProposalWindow,
-  Replica,
-  ReplicaEvent,
-  WriteSequenceNumber,
-} from '../consensus/replica.ts';
+import type { ProposalWindow } from '../consensus/proposal-window.ts';
+import type { Effect, MembershipChange, Replica, ReplicaEvent, WriteSequenceNumber } from '../consensus/replica.ts';
 import { DEFAULT_TIMING } from '../consensus/timing.ts';
 import { FramesAwaitingSync, Log } from '../log/index.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';

@@ -17,6 +17,7 @@ import { type BootstrapState, ClusterIdentity } from '../cluster-identity.ts';
 import { bool, type FieldSerializer, objectCodec, orNull, SerializableState, varint } from '../codecs.ts';
 import { encodeConfiguration, isConfiguration } from '../configuration.ts';
 import { Eligibility } from '../eligibility.ts';
+import type { ProposalWindow } from '../proposal-window.ts';
 import { type Proposal, Proposals } from '../proposals.ts';
 import { Reads } from '../reads.ts';
 import { Registration } from '../registration.ts';
@@ -25,7 +26,6 @@ import type {
   Entry,
   MembershipChange,
   Outbox,
-  ProposalWindow,
   Replica,
   ReplicaCommand,
   ReplicaEvent,

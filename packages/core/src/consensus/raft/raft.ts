@@ -20,18 +20,11 @@ import { ClusterIdentity } from '../cluster-identity.ts';
 import { bool, type FieldSerializer, objectCodec, orNull, SerializableState, varint } from '../codecs.ts';
 import { encodeConfiguration, findConfiguredMember } from '../configuration.ts';
 import { Eligibility } from '../eligibility.ts';
+import type { ProposalWindow } from '../proposal-window.ts';
 import { Proposals } from '../proposals.ts';
 import { Reads } from '../reads.ts';
 import { Registration } from '../registration.ts';
-import type {
-  Outbox,
-  ProposalWindow,
-  Replica,
-  ReplicaCommand,
-  ReplicaEvent,
-  ReplicaStatus,
-  WriteSequenceNumber,
-} from '../replica.ts';
+import type { Outbox, Replica, ReplicaCommand, ReplicaEvent, ReplicaStatus, WriteSequenceNumber } from '../replica.ts';
 import { ReplicaContext } from '../replica-context.ts';
 import { SnapshotReceiver } from '../snapshot-receiver.ts';
 import { stopAsRemovedEffect } from '../stopped-members.ts';
