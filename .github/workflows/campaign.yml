@@ -45,14 +45,19 @@ jobs:
       fail-fast: false
       matrix:
         scenario: [randomFaults, aimedFaults, divergedMember, embeddedState, lastingConditions, brokenLinks, soundLinks]
+        include:
+          - { scenario: overload, seeds: 200 }
+          - { scenario: registersOverload, seeds: 20 }
+          - { scenario: pbftOverload, seeds: 20 }
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with: { node-version: 24, cache: npm }
       - run: npm ci
-      - run: npm run hunt:server -- --export "$SCENARIO" --from "$FROM" --seeds 400 --keep-going
+      - run: npm run hunt:server -- --export "$SCENARIO" --from "$FROM" --seeds "$SEEDS" --keep-going
         env:
           SCENARIO: ${{ matrix.scenario }}
+          SEEDS: ${{ matrix.seeds || 400 }}
       - uses: actions/upload-artifact@v4
         if: ${{ failure() }}
         with: { name: "server-${{ matrix.scenario }}", path: polder-traces }
