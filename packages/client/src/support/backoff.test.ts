@@ -13,3 +13,10 @@ it('applies the jitter after capping the delay, even after thousands of retries'
   const policy = { initialMs: 100, maxMs: 1_000, jitter: [0.75, 1.25] } as const;
   expect([0, 0.5, 1].map((random) => backoffDelayMs(policy, 5_000, random))).toEqual([750, 1_000, 1_250]);
 });
+
+it('keeps half of the time for the last attempt, even if an overloaded member rejects at once', () => {
+  const backoff = new Backoff({ random: () => 1 });
+  const delaysMs = [5_000, 4_800, 4_400, 3_600].map((remainingMs) => backoff.nextOverloadDelayMs(0, remainingMs));
+  expect(delaysMs).toEqual([200, 400, 800, Infinity]);
+  expect(backoff.nextDelayMs()).toBe(50);
+});
