@@ -1,4 +1,4 @@
-import { bool, type FieldSerializer, SerializableState, varint } from './codecs.ts';
+import { type FieldSerializer, SerializableState, varint } from './codecs.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
 /** A link of 100 kB/s carries this in a sixth of the default election timeout. */
@@ -12,6 +12,7 @@ const MAX_GROWTH = 4;
 export const NEGLIGIBLE_BYTES = 4 * 1024;
 /** Above 2, because a write may just miss one group commit, and wait for the next. */
 const BASE_DELAY_FACTOR = 2.5;
+const MIN_DISTANCE_FRACTION = 0.85;
 /** The part of its timeout for which a proposal may be in flight. */
 const MAX_DELAY_FRACTION = 0.6;
 
@@ -39,8 +40,13 @@ export class CongestionWindow extends SerializableState {
   readonly #getQueueFraction: () => number;
   /** The delay without queueing. It rises only with a sample that had the path almost to itself. */
   #baseDelayUs: number;
-  /** Whether even a negligible message takes long. */
-  #isDistant = false;
+  /** The delay of the latest negligible message, and when it was acknowledged. */
+  #probeDelayUs = 0;
+  #probedAtUs = 0;
+  /** The delay of negligible messages if that is long, otherwise 0. */
+  #distanceUs = 0;
+  /** On a distant path, the window that the delay beyond the distance justifies. Otherwise 0. */
+  #extrapolatedBytes = 0;
   /** The window that recent samples justify. */
   #provenBytes = MIN_WINDOW_BYTES;
   #provenAtUs = 0;
@@ -68,9 +74,17 @@ export class CongestionWindow extends SerializableState {
   /** A sender may send while less than this is in flight. */
   get bytes(): number {
     const { nowUs, syncUs } = this.#context;
-    // Proving a large window takes several round trips. If those are long, a healthy burst would time out.
-    if (this.#isDistant || this.#isLong(syncUs)) return this.#assumedBytes;
-    return nowUs - this.#provenAtUs > 2 * this.targetDelayUs ? MIN_WINDOW_BYTES : this.#provenBytes;
+    // Proving a large window takes several syncs. If those are long, a healthy burst would time out.
+    if (this.#isLong(syncUs)) return this.#assumedBytes;
+    const isOutdated = nowUs - this.#provenAtUs > 2 * this.targetDelayUs;
+    return Math.max(this.#extrapolatedBytes, isOutdated ? MIN_WINDOW_BYTES : this.#provenBytes);
+  }
+
+  /** Like `bytes`, given when the oldest data in flight was sent. A link that has narrowed delays the samples too. */
+  getBytesSince(sentAtUs: number | undefined): number {
+    const isOverdue =
+      sentAtUs !== undefined && this.#context.nowUs - Math.max(sentAtUs, this.#provenAtUs) > this.targetDelayUs;
+    return isOverdue ? MIN_WINDOW_BYTES : this.bytes;
   }
 
   /** The size limit of one message. Each hop waits for a whole message, and hears nothing else meanwhile. */
@@ -86,8 +100,9 @@ export class CongestionWindow extends SerializableState {
   onAcknowledged({ sentAtUs, bytes, flightBytes, otherBytes }: DelaySample): void {
     const { nowUs } = this.#context;
     const delayUs = nowUs - sentAtUs;
+    if (otherBytes + bytes <= NEGLIGIBLE_BYTES) return this.#onProbe(sentAtUs);
     if (otherBytes < MIN_WINDOW_BYTES || delayUs < this.#baseDelayUs) this.#baseDelayUs = delayUs;
-    this.#isDistant = this.#isLong(delayUs) && (this.#isDistant || otherBytes + bytes <= NEGLIGIBLE_BYTES);
+    this.#extrapolate(delayUs, flightBytes);
 
     const { targetDelayUs } = this;
     const isLate = delayUs > targetDelayUs;
@@ -102,15 +117,43 @@ export class CongestionWindow extends SerializableState {
     }
   }
 
+  /** A negligible message shows the path's distance, and nothing of its width. */
+  #onProbe(sentAtUs: number): void {
+    // One pause cannot delay two messages of which the second was sent after the first had arrived.
+    if (sentAtUs < this.#probedAtUs) return;
+    this.#probedAtUs = this.#context.nowUs;
+    const delayUs = this.#probedAtUs - sentAtUs;
+    this.#distanceUs = Math.min(delayUs, this.#probeDelayUs);
+    this.#baseDelayUs = this.#distanceUs;
+    this.#probeDelayUs = delayUs;
+    this.#extrapolate(delayUs, 0);
+  }
+
+  /** Spares a distant path the slow start. What a flight takes beyond the distance shows how wide the path is. */
+  #extrapolate(delayUs: number, flightBytes: number): void {
+    // A much quicker sample shows that the path has become shorter.
+    if (!this.#isLong(this.#distanceUs) || delayUs < MIN_DISTANCE_FRACTION * this.#distanceUs) {
+      this.#distanceUs = 0;
+      this.#extrapolatedBytes = 0;
+    } else if (flightBytes >= MIN_WINDOW_BYTES) {
+      const bytesPerUs = flightBytes / Math.max(delayUs - this.#distanceUs, 1);
+      this.#extrapolatedBytes = clamp(bytesPerUs * (this.targetDelayUs - this.#distanceUs), this.#maxBytes);
+    }
+  }
+
   /** Called if something in flight was never acknowledged. It may still fill the link. */
   onTimeout(): void {
     this.#provenBytes = MIN_WINDOW_BYTES;
     this.#assumedBytes = MIN_WINDOW_BYTES;
+    this.#extrapolatedBytes = 0;
   }
 
   serializeFields(field: FieldSerializer): void {
     this.#baseDelayUs = field(varint, this.#baseDelayUs);
-    this.#isDistant = field(bool, this.#isDistant);
+    this.#probeDelayUs = field(varint, this.#probeDelayUs);
+    this.#probedAtUs = field(varint, this.#probedAtUs);
+    this.#distanceUs = field(varint, this.#distanceUs);
+    this.#extrapolatedBytes = field(varint, this.#extrapolatedBytes);
     this.#provenBytes = field(varint, this.#provenBytes);
     this.#provenAtUs = field(varint, this.#provenAtUs);
     this.#provenMessageBytes = field(varint, this.#provenMessageBytes);

@@ -12,7 +12,7 @@ import {
   varint,
   varintOr,
 } from './codecs.ts';
-import { CongestionWindow } from './congestion-window.ts';
+import { CongestionWindow, NEGLIGIBLE_BYTES } from './congestion-window.ts';
 import type { Entry, Origin, Rejection } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import { CHEAP_RETRANSMISSION_BYTES } from './retransmission-timer.ts';
@@ -99,6 +99,8 @@ export class Proposals extends SerializableState {
   /** Since when proposals have been waiting for the window, or null if none is. */
   #throttledSinceUs: number | null = null;
   #isForwarding = false;
+  /** Proposals sent before this time are probably lost: a later one has committed, or the connection broke. */
+  #lostBeforeUs = 0;
 
   constructor(context: ReplicaContext<SharedMessage>) {
     super();
@@ -158,7 +160,8 @@ export class Proposals extends SerializableState {
     const isOverloaded = nowUs - throttledSinceUs > MAX_BURST_FRACTION * timing.proposalTimeoutUs;
     const minDeadlineUs = isOverloaded ? nowUs + (1 - MAX_WAIT_FRACTION) * timing.proposalTimeoutUs : 0;
     const due: PendingProposal[] = [];
-    let freeBytes = this.window.bytes - this.#flightBytes;
+    const oldest = this.#pending.values().next().value;
+    let freeBytes = this.window.getBytesSince(oldest?.transmission?.sentAtUs) - this.#flightBytes;
     this.#throttledSinceUs = null;
     for (const pending of this.#pending.values()) {
       if (pending.transmission !== null) {
@@ -179,8 +182,16 @@ export class Proposals extends SerializableState {
 
   /** Whether load explains that a proposal is not committed yet. A copy would then only lengthen the queue. */
   #mayBeQueued(transmission: Transmission): boolean {
-    const isOverdue = this.#context.nowUs - transmission.sentAtUs >= 3 * this.window.targetDelayUs;
-    return !isOverdue && this.#getLoadSince(transmission) > CHEAP_RETRANSMISSION_BYTES;
+    const { sentAtUs, flightBytes, committedBytes } = transmission;
+    if (this.#getLoadSince(transmission) <= CHEAP_RETRANSMISSION_BYTES) return false;
+    if (this.#context.nowUs - sentAtUs < 3 * this.window.targetDelayUs) return true;
+    const isQueueMoving = this.#committedBytes - committedBytes > NEGLIGIBLE_BYTES;
+    return isQueueMoving && flightBytes > NEGLIGIBLE_BYTES && sentAtUs >= this.#lostBeforeUs;
+  }
+
+  /** What is sent until the connection is back gets lost too. */
+  onLeaderUnreachable(): void {
+    this.#lostBeforeUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
   }
 
   /** Later proposals count too, because they delay the message that announces a commit. */
@@ -244,6 +255,7 @@ export class Proposals extends SerializableState {
     this.#awaitingApply.push({ sequence, index, deadlineUs: pending.deadlineUs });
     if (pending.transmission === null) return;
     const { sentAtUs, flightBytes } = pending.transmission;
+    this.#lostBeforeUs = Math.max(this.#lostBeforeUs, sentAtUs);
     const otherBytes = this.#getLoadSince(pending.transmission) - command.length;
     this.window.onAcknowledged({ sentAtUs, bytes: command.length, flightBytes, otherBytes });
   }
@@ -312,6 +324,7 @@ export class Proposals extends SerializableState {
     this.#committedBytes = field(varint, this.#committedBytes);
     this.#throttledSinceUs = field(varintOr(null), this.#throttledSinceUs);
     this.#isForwarding = field(bool, this.#isForwarding);
+    this.#lostBeforeUs = field(varint, this.#lostBeforeUs);
     this.window.serializeFields(field);
     this.#awaitingApply = field(list(committedProposalCodec), this.#awaitingApply);
   }

@@ -1,4 +1,4 @@
-import { type FieldSerializer, list, record, SerializableState, varint, varintOr } from './codecs.ts';
+import { type FieldSerializer, list, record, SerializableState, varint } from './codecs.ts';
 import { CongestionWindow, type WindowContext } from './congestion-window.ts';
 import type { Entry } from './replica.ts';
 
@@ -29,8 +29,8 @@ export function commandBytes(entries: readonly Pick<Entry, 'command'>[]): number
 export class SendWindow extends SerializableState {
   #inFlight: InFlightMessage[] = [];
   #bytes = 0;
-  /** After a rewind, when the oldest entry was first sent. Its acknowledgement may be for that copy. */
-  #firstSentAtUs: number | null = null;
+  /** The messages in flight at the last rewind. An acknowledgement may be for them instead of their copies. */
+  #rewound: InFlightMessage[] = [];
   readonly #context: WindowContext;
   readonly congestion: CongestionWindow;
 
@@ -49,12 +49,15 @@ export class SendWindow extends SerializableState {
   }
 
   get isOpen(): boolean {
-    return this.#inFlight.length < MAX_IN_FLIGHT_MESSAGES && this.#bytes < this.congestion.bytes;
+    return (
+      this.#inFlight.length < MAX_IN_FLIGHT_MESSAGES &&
+      this.#bytes < this.congestion.getBytesSince(this.#inFlight[0]?.sentAtUs)
+    );
   }
 
   onSent(lastIndex: number, bytes: number): void {
-    const sentAtUs = this.#firstSentAtUs ?? this.#context.nowUs;
-    this.#firstSentAtUs = null;
+    while ((this.#rewound[0]?.lastIndex ?? lastIndex) < lastIndex) this.#rewound.shift();
+    const sentAtUs = this.#rewound[0]?.sentAtUs ?? this.#context.nowUs;
     this.#inFlight.push({ lastIndex, bytes, aheadBytes: this.#bytes, sentAtUs });
     this.#bytes += bytes;
   }
@@ -70,12 +73,14 @@ export class SendWindow extends SerializableState {
 
   /** Forgets the messages in flight, because their entries will be retransmitted. */
   rewind(): void {
-    this.#firstSentAtUs = this.#inFlight[0]?.sentAtUs ?? null;
+    const inFlight = this.#inFlight;
     this.clear();
+    this.#rewound = inFlight;
   }
 
   clear(): void {
     this.#inFlight = [];
+    this.#rewound = [];
     this.#bytes = 0;
   }
 
@@ -83,7 +88,7 @@ export class SendWindow extends SerializableState {
   serializeFields(field: FieldSerializer): void {
     this.#inFlight = field(list(inFlightMessageCodec), this.#inFlight);
     this.#bytes = field(varint, this.#bytes);
-    this.#firstSentAtUs = field(varintOr(null), this.#firstSentAtUs);
+    this.#rewound = field(list(inFlightMessageCodec), this.#rewound);
     this.congestion.serializeFields(field);
   }
 }

@@ -75,7 +75,11 @@ export class Pacer {
 
   /** How much would leave without waiting. */
   get freeBytes(): number {
-    return Math.max(0, this.#window.bytes - this.#flightBytes - this.#waitingBytes);
+    return Math.max(0, this.#windowBytes - this.#flightBytes - this.#waitingBytes);
+  }
+
+  get #windowBytes(): number {
+    return this.#window.getBytesSince(this.#awaitedBatches[0]?.sentAtUs);
   }
 
   get #waitingBytes(): number {
@@ -132,7 +136,7 @@ export class Pacer {
   }
 
   #fillWindow(): void {
-    const windowBytes = this.#window.bytes;
+    const windowBytes = this.#windowBytes;
     while (this.#waitingBytes > 0 && this.#flightBytes < windowBytes) {
       const { buffers, bytes, fingerprint } = this.#takeNext();
       this.#options.write(buffers);

@@ -162,6 +162,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
       case 'fitness':
         return this.#eligibility.setEligibility(event.fitness);
       case 'unreachable':
+        if (event.peer === this.#election.leader) this.#proposals.onLeaderUnreachable();
         return this.#election.onUnreachable(event.peer);
       case 'flush':
         return this.#onFlush();

@@ -165,6 +165,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
       case 'fitness':
         return this.#eligibility.setEligibility(event.fitness);
       case 'unreachable':
+        if (event.peer === this.#election.leader) this.#proposals.onLeaderUnreachable();
         return this.#election.onUnreachable(event.peer);
       case 'flush':
         return this.#onFlush();

@@ -44,13 +44,17 @@ export class LoadedCluster {
     conditions: Conditions,
     overrides: { snapshotEntries?: number; trailingEntries?: number } = {},
   ) {
-    const { bytesPerSecond = 0, narrow, roundTripUs = 1_000, syncUs = 1_000 } = conditions;
     const diskSpeed = { minLatencyUs: 500, maxLatencyUs: 500 };
     const options = { seed: 1, members: 3, timing: DEFAULT_TIMING, diskSpeed, ...overrides };
     const cluster = protocol === 'raft' ? new SimulatedCluster(options) : new PaxosCluster(options);
     this.cluster = cluster as unknown as StoreCluster<object>;
     for (const member of cluster.ids) cluster.put(member, 'small', '');
     this.members = [...new Set([cluster.leader(), ...cluster.ids])];
+    this.setConditions(conditions);
+  }
+
+  setConditions({ bytesPerSecond = 0, narrow, roundTripUs = 1_000, syncUs = 1_000 }: Conditions): void {
+    const { cluster } = this;
     // A constant latency keeps the frames in order, as TCP does.
     const latency = { type: 'uniform', minUs: roundTripUs / 2, maxUs: roundTripUs / 2 } as const;
     const narrowMember = this.members[narrow ?? -1];

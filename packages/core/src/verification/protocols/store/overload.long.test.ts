@@ -3,7 +3,7 @@ import { type Conditions, type Load, LoadedCluster } from './load.test-support.t
 
 const NARROW = { bytesPerSecond: 100_000 };
 const OVERLOAD = { valueBytes: 8_000, perSecond: 40, seconds: 10 };
-const LIGHT_LOAD = { valueBytes: 10, perSecond: 3, seconds: 1 };
+const LIGHT_LOAD = { valueBytes: 10, perSecond: 3, seconds: 2 };
 
 const listOutcomes = (calls: readonly { outcome: string }[]) => [...new Set(calls.map(({ outcome }) => outcome))];
 const getWorstUs = (calls: readonly { latencyUs: number }[]) => Math.max(...calls.map(({ latencyUs }) => latencyUs));
@@ -27,6 +27,40 @@ describe.each(['raft', 'paxos'] as const)('%s', (protocol) => {
     expect({ entries, elections }).toEqual({ entries: applied, elections: 0 });
     cluster.cluster.run(1_000_000);
     expect(getWorstUs(cluster.offer(LIGHT_LOAD).writes)).toBeLessThan(300_000);
+  });
+
+  it.each<[string, Conditions, number, Conditions]>([
+    ['a round trip of 300 ms', { ...NARROW, roundTripUs: 300_000 }, 3, { ...NARROW, roundTripUs: 300_000 }],
+    ['one slow write', { roundTripUs: 400_000 }, 1, NARROW],
+  ])('does not take %s as a licence to flood narrow links', (_, before, seconds, during) => {
+    const cluster = new LoadedCluster(protocol, before);
+    cluster.offer({ ...LIGHT_LOAD, seconds });
+    cluster.setConditions(during);
+    const { writes, reads } = cluster.offer({ ...OVERLOAD, perSecond: 120 });
+    expect(listOutcomes(writes)).toEqual(['applied', 'Overloaded']);
+    expect(listOutcomes(reads)).toEqual(['answer']);
+  });
+
+  it('sends no copies, and recovers under overload, if busy links suddenly narrow', () => {
+    const cluster = new LoadedCluster(protocol, {});
+    cluster.offer({ ...OVERLOAD, perSecond: 2_400, seconds: 0.1 });
+    cluster.setConditions(NARROW);
+    const { writes, entries, elections } = cluster.offer({ ...OVERLOAD, perSecond: 120, seconds: 15 });
+    expect(elections).toBe(0);
+    expect(entries).toBe(writes.filter(({ outcome }) => outcome !== 'Overloaded').length);
+    expect(listOutcomes(writes.slice(-600)).sort()).toEqual(['Overloaded', 'applied']);
+  });
+
+  it('retransmits a large proposal that was lost while others commit', () => {
+    const loaded = new LoadedCluster(protocol, {});
+    const { cluster } = loaded;
+    const follower = loaded.members[1] as number;
+    cluster.filter = (from) => (from === follower ? 'drop' : 'deliver');
+    const id = cluster.propose(follower, { type: 'put', key: Uint8Array.of(1), value: new Uint8Array(10_000) });
+    cluster.run(50_000);
+    cluster.filter = null;
+    loaded.offer({ ...OVERLOAD, seconds: 4 });
+    expect(cluster.outcome(id).type).toBe('applied');
   });
 
   it('keeps its leader while the only other live member gets a snapshot over a narrow link', () => {
@@ -61,6 +95,8 @@ describe.each(['raft', 'paxos'] as const)('%s', (protocol) => {
   ])('does not hold back a burst of large values %s', (_, conditions, unthrottledUs) => {
     const cluster = new LoadedCluster(protocol, conditions);
     cluster.offer(LIGHT_LOAD);
+    // On a distant path, the first large value shows its width.
+    if ('roundTripUs' in conditions) cluster.offer({ ...LIGHT_LOAD, valueBytes: 65_536, seconds: 1 });
     const { writes, entries } = cluster.offer({ valueBytes: 65_536, perSecond: 1_500, seconds: 0.02 });
     expect(listOutcomes(writes)).toEqual(['applied']);
     expect(entries).toBe(writes.length);
