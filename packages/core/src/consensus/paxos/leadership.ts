@@ -1,6 +1,7 @@
 import { assert, defined } from '../../base/assert.ts';
 import { type FieldSerializer, map, objectCodec, SerializableState, varint } from '../codecs.ts';
 import { isConfiguration } from '../configuration.ts';
+import { NEGLIGIBLE_BYTES } from '../congestion-window.ts';
 import type { Proposal } from '../proposals.ts';
 import type { ReadLeader } from '../reads.ts';
 import type { Configuration, MembershipChange, WriteSequenceNumber } from '../replica.ts';
@@ -297,6 +298,12 @@ export class Leadership extends SerializableState implements ReadLeader {
     );
     for (const progress of this.#progress.values()) progress.isRecentlyActive = false;
     return activeVoters.length >= this.#quorumSize('lead');
+  }
+
+  /** A peer's replies may be queued behind its large proposals, which also show that it follows this leader. */
+  onForwarded(peer: number, proposals: readonly Proposal[]): void {
+    const progress = this.#progress.get(peer);
+    if (progress !== undefined && commandBytes(proposals) > NEGLIGIBLE_BYTES) progress.isRecentlyActive = true;
   }
 
   // ── membership changes (SPEC.md, "Membership") ────────────────────────────────────────────────────────────────

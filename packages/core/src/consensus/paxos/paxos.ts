@@ -313,6 +313,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
         if (from === this.#election.leader) this.#suspectLog.onLeaderReply(message);
         return this.#reads.onReply(message);
       case 'forward':
+        this.#leadership?.onForwarded(from, message.proposals);
         return message.proposals.forEach((proposal) => this.#propose(proposal));
       default:
         return unreachable(message);

@@ -1,6 +1,7 @@
 import { assert, defined } from '../../base/assert.ts';
 import { bool, type FieldSerializer, list, map, objectCodec, record, SerializableState, varint } from '../codecs.ts';
 import { encodeConfiguration } from '../configuration.ts';
+import { NEGLIGIBLE_BYTES } from '../congestion-window.ts';
 import type { Proposal } from '../proposals.ts';
 import type { ReadLeader } from '../reads.ts';
 import type { Configuration, Effect, MembershipChange, Origin } from '../replica.ts';
@@ -406,6 +407,12 @@ export class Leadership extends SerializableState implements ReadLeader {
     );
     for (const progress of this.#progress.values()) progress.isRecentlyActive = false;
     if (!hasQuorum && this.#rules.checksQuorum()) this.#options.election.stepDown();
+  }
+
+  /** A peer's replies may be queued behind its large proposals, which also show that it follows this leader. */
+  onForwarded(peer: number, proposals: readonly Proposal[]): void {
+    const progress = this.#progress.get(peer);
+    if (progress !== undefined && commandBytes(proposals) > NEGLIGIBLE_BYTES) progress.isRecentlyActive = true;
   }
 
   // ── membership changes (§6; dissertation §4) ──────────────────────────────────────────────────────────────

@@ -332,6 +332,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
         if (from === this.#election.leader) this.#suspectLog.onLeaderReply(message);
         return this.#reads.onReply(message);
       case 'forward':
+        this.#leadership?.onForwarded(from, message.proposals);
         return message.proposals.forEach((proposal) => this.#leadership?.append(proposal));
       case 'timeoutNow':
         return this.#election.onTimeoutNow(from);

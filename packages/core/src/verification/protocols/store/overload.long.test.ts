@@ -51,6 +51,18 @@ describe.each(['raft', 'paxos'] as const)('%s', (protocol) => {
     expect(listOutcomes(writes.slice(-600)).sort()).toEqual(['Overloaded', 'applied']);
   });
 
+  it('keeps a leader that gets only proposals for a while, but not one that its followers cannot hear', () => {
+    const loaded = new LoadedCluster(protocol, {});
+    const { cluster } = loaded;
+    const leader = cluster.leader();
+    loaded.offer({ ...OVERLOAD, perSecond: 2_400, seconds: 0.1, at: [1, 2] });
+    loaded.setConditions(NARROW);
+    expect(loaded.offer({ ...OVERLOAD, perSecond: 400, seconds: 0.2, at: [1, 2] }).elections).toBe(0);
+    cluster.filter = (from) => (from === leader ? 'drop' : 'deliver');
+    loaded.offer({ ...OVERLOAD, seconds: 4, at: [1, 2] });
+    expect(cluster.member(leader).status()?.role).not.toBe('leader');
+  });
+
   it('retransmits a large proposal that was lost while others commit', () => {
     const loaded = new LoadedCluster(protocol, {});
     const { cluster } = loaded;
