@@ -15,7 +15,7 @@ it('applies the jitter after capping the delay, even after thousands of retries'
 });
 
 it('keeps half of the time for the last attempt, even if an overloaded member rejects at once', () => {
-  const backoff = new Backoff({ random: () => 1 });
+  const backoff = new Backoff({ random: () => 1 } as never);
   const delaysMs = [5_000, 4_800, 4_400, 3_600].map((remainingMs) => backoff.nextOverloadDelayMs(0, remainingMs));
   expect(delaysMs).toEqual([200, 400, 800, Infinity]);
   expect(backoff.nextDelayMs()).toBe(50);

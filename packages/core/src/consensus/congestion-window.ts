@@ -12,6 +12,7 @@ const MAX_GROWTH = 4;
 export const NEGLIGIBLE_BYTES = 4 * 1024;
 /** Above 2, because a write may just miss one group commit, and wait for the next. */
 const BASE_DELAY_FACTOR = 2.5;
+/** Jitter may make a sample this much shorter than the distance. */
 const MIN_DISTANCE_FRACTION = 0.85;
 /** The part of its timeout for which a proposal may be in flight. */
 const MAX_DELAY_FRACTION = 0.6;

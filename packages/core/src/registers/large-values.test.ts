@@ -72,3 +72,18 @@ it('a value that is read shares no memory with other values', () => {
   const outcome = cluster.outcomes.get(cluster.read(1, 'a', 'eventual'));
   expect(outcome?.type === 'read' && outcome.value?.buffer.byteLength).toBe(100);
 });
+
+it('over a full link, a member gets one large version in each page, and no hints', () => {
+  const cluster = new RegistersCluster(2, { getFreeBytes: () => 0 });
+  const messages: RegisterMessage[] = [];
+  cluster.shouldDrop = (_, _to, message) => {
+    messages.push(message);
+    return message.type === 'push';
+  };
+  const value = 'x'.repeat(8_000);
+  for (const key of KEYS) cluster.write(1, key, value, 'eventual');
+  cluster.run(2_000 * MS);
+  for (const key of KEYS) expect(cluster.runAndGetOutcome(cluster.read(2, key, 'causal'), MS)).toBe(value);
+  expect(messages.filter(({ type }) => type === 'push')).toHaveLength(KEYS.length);
+  expect(Math.max(...messages.map((message) => (message.type === 'delta' ? message.versions.length : 0)))).toBe(1);
+});

@@ -7,7 +7,7 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 /** A member that serves one request after the other, and needs as long to reject one that has waited for two seconds. */
-function createMember(costMs) {
+function createMember(costMs: number) {
   const member = { costMs, freeAtMs: 0, attempts: 0 };
   const call = async () => {
     member.attempts++;
@@ -18,16 +18,16 @@ function createMember(costMs) {
     if (delayMs > 2_000) throw new GrpcError(GrpcCode.resourceExhausted, 'too many requests');
   };
   const clock = { ...systemClock, random: () => 0.5 };
-  const sender = new RequestSender({ usableConnection: { call } }, clock, new AbortController().signal);
-  const send = (type = 'write', options = {}) =>
+  const sender = new RequestSender({ usableConnection: { call } } as never, clock, new AbortController().signal);
+  const send = (type: 'read' | 'write' = 'write', options = {}) =>
     sender.call(type, 'method', new Uint8Array(0), options).then(
       () => 'applied',
       ({ code, outcome }) => `${code} ${outcome}`,
     );
-  const offer = async (perSecond, seconds) => {
+  const offer = async (perSecond: number, seconds: number) => {
     const calls = [];
     for (; calls.length < perSecond * seconds; await vi.advanceTimersByTimeAsync(1_000 / perSecond)) calls.push(send());
-    return calls;
+    return { calls };
   };
   return { member, send, offer };
 }
@@ -35,7 +35,7 @@ function createMember(costMs) {
 it('keeps the excess of its writes away from an overloaded member', async () => {
   const { offer } = createMember(20);
   await offer(100, 10);
-  const calls = await offer(100, 10);
+  const { calls } = await offer(100, 10);
   await vi.runAllTimersAsync();
   const outcomes = await Promise.all(calls);
   expect(new Set(outcomes)).toEqual(new Set(['applied', 'TooManyRequests notApplied']));

@@ -5,7 +5,7 @@ const PAGE_SIZE = 4_096;
 const NARROW = { bytes: 32_768, messageBytes: 16_384 };
 
 /** Proposes 100 changed pages, and returns the size of each part, and the most parts in flight. */
-async function propose(proposalWindow, wantedParts = Infinity) {
+async function propose(proposalWindow: typeof NARROW, wantedParts = Infinity) {
   const checksums = { total: 0, totalAfter: () => 0 };
   const replica = { pageSize: PAGE_SIZE, checksums, readPage: () => Buffer.alloc(PAGE_SIZE) };
   const machine = { replica, isUsable: true, batches: { sequence: 0 } };
@@ -16,14 +16,18 @@ async function propose(proposalWindow, wantedParts = Infinity) {
   let mostInFlight = 0;
   const member = {
     proposalWindow,
-    async propose(command) {
+    async propose(command: Uint8Array) {
       mostInFlight = Math.max(mostInFlight, sizes.push(command.length) - committed);
       await new Promise(setImmediate);
       return { index: ++committed, result: true };
     },
   };
   const options = { signal: new AbortController().signal, isAbandoned: () => sizes.length >= wantedParts };
-  const isApplied = await proposeBatch(member, { machine, baseSequence: 0, changes, outcomes: [] }, options);
+  const isApplied = await proposeBatch(
+    member as never,
+    { machine, baseSequence: 0, changes, outcomes: [] } as never,
+    options,
+  );
   return { isApplied, parts: sizes.length, mostInFlight };
 }
 
