@@ -4,15 +4,15 @@ import { tmpdir } from 'node:os';
 import { formatInteger, formatQuotient, markdownTable } from '../markdown.ts';
 import { selectNames } from '../options.ts';
 import { Cluster, listContenders, type StoreName } from './cluster.ts';
-import { type LoadSummary, measureAlternating, summarize, warmUpByCount } from './kv.ts';
-import { LoadGenerator } from './load.ts';
+import { type LoadSummary, measureAlternating, summarize } from './kv.ts';
+import { LoadGenerator, type Slice } from './load.ts';
 import { createKvRequests, type Operation } from './requests.ts';
 
 const CALLERS = 64;
 const BASE_CONFIG = { members: 3, valueBytes: 256 } as const;
 const KEYS = 1_000;
-const FULL_PLAN = { rounds: 3, sliceMs: 1_500, warmUpRequests: 40_000 } as const;
-const QUICK_PLAN = { rounds: 1, sliceMs: 500, warmUpRequests: 4_000 } as const;
+const FULL_PLAN = { rounds: 3, sliceMs: 1_500, warmUpRounds: 8 } as const;
+const QUICK_PLAN = { rounds: 1, sliceMs: 500, warmUpRounds: 2 } as const;
 /** Time budget for the whole run. Data points that have not started by then are skipped. */
 const BUDGET_MS = 9 * 60_000;
 /** A data point is skipped if it would leave less free disk space than this. */
@@ -28,7 +28,7 @@ const AXES = [
   { name: 'valueBytes', title: 'bytes per value', values: [4_096, 16_384, 65_536] },
 ] as const;
 
-type Plan = typeof FULL_PLAN | typeof QUICK_PLAN;
+type Plan = Readonly<Record<keyof typeof FULL_PLAN, number>>;
 type Axis = (typeof AXES)[number]['name'];
 type PointConfig = Readonly<Record<Axis, number>>;
 
@@ -94,52 +94,38 @@ async function measurePoint(
   const requiredBytes = MIN_FREE_BYTES + KEYS * config.valueBytes * config.members * DISK_AMPLIFICATION;
   if (bavail * bsize < requiredBytes)
     return { measured: [], missing: `free disk space is below ${(requiredBytes / 1e9).toFixed(0)} GB` };
-  const loads: LoadGenerator<Operation>[] = [];
+  const clusters: Cluster[] = [];
   try {
-    for (const contender of listContenders(against)) {
-      const cluster = await Cluster.start({ ...contender, members: config.members });
-      if (config.valueBytes > BASE_CONFIG.valueBytes) await warmUp(cluster, plan);
-      loads.push(
-        await LoadGenerator.start({
-          cluster,
-          createRequests: createKvRequests,
-          keys: KEYS,
-          valueBytes: config.valueBytes,
-        }),
-      );
-    }
-    return { measured: await measure(loads, plan), missing: null };
+    for (const contender of listContenders(against))
+      clusters.push(await Cluster.start({ ...contender, members: config.members }));
+    // Large puts are too slow to make the code hot.
+    if (config.valueBytes > BASE_CONFIG.valueBytes)
+      await runPuts(clusters, BASE_CONFIG.valueBytes, { ...plan, rounds: 0 });
+    const slices = await runPuts(clusters, config.valueBytes, plan);
+    return {
+      measured: clusters.map(({ name }, i) => ({ store: name, put: summarize(slices[i] ?? []) })),
+      missing: null,
+    };
   } catch (error) {
     return { measured: [], missing: error instanceof Error ? error.message : String(error) };
   } finally {
-    for (const load of loads) {
-      load.close();
-      await load.cluster.stop();
-    }
+    for (const cluster of clusters) await cluster.stop();
   }
 }
 
-/** Warms up the JIT compiler with small values, because large puts are too slow to make the code hot. */
-async function warmUp(cluster: Cluster, plan: Plan): Promise<void> {
-  const load = await LoadGenerator.start({
-    cluster,
-    createRequests: createKvRequests,
-    keys: KEYS,
-    valueBytes: BASE_CONFIG.valueBytes,
-  });
-  await warmUpByCount((durationMs) => load.run('put', CALLERS, durationMs), plan.warmUpRequests);
-  load.close();
-}
-
-async function measure(loads: readonly LoadGenerator<Operation>[], plan: Plan): Promise<StorePoint[]> {
-  for (const load of loads) await load.preloadKeys('put');
-  const sliceRunners = loads.map((load) => (durationMs: number) => load.run('put', CALLERS, durationMs));
-  for (const runSlice of sliceRunners) await warmUpByCount(runSlice, plan.warmUpRequests);
-  const slices = await measureAlternating(sliceRunners, plan);
-  return loads.map(({ cluster }, i) => ({
-    store: cluster.name,
-    put: summarize(slices[i] ?? []),
-  }));
+/** The clusters take turns in the warm-up too. A member that is idle for several seconds shrinks its heap, and is then slower. */
+async function runPuts(clusters: readonly Cluster[], valueBytes: number, plan: Plan): Promise<Slice[][]> {
+  const loads: LoadGenerator<Operation>[] = [];
+  try {
+    for (const cluster of clusters)
+      loads.push(await LoadGenerator.start({ cluster, createRequests: createKvRequests, keys: KEYS, valueBytes }));
+    for (const load of loads) await load.preloadKeys('put');
+    const sliceRunners = loads.map((load) => (durationMs: number) => load.run('put', CALLERS, durationMs));
+    await measureAlternating(sliceRunners, { rounds: plan.warmUpRounds, sliceMs: 1_000 });
+    return await measureAlternating(sliceRunners, plan);
+  } finally {
+    for (const load of loads) load.close();
+  }
 }
 
 /** Formats the Markdown table for docs/reference/benchmarks.md, with ratios to the peer. */
