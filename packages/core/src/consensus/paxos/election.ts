@@ -18,14 +18,15 @@ import { ballotAbove, FIRST_FIXED_OWNER_BALLOT, ownerOf } from './ballots.ts';
 import { Candidacy } from './candidacy.ts';
 import { extractConfigurations, type Membership, mayCampaign } from './membership.ts';
 import type { MessageOf, PaxosMessage } from './message.ts';
+import { PromisePager } from './promise-pager.ts';
 import type { PaxosOptions } from './rules.ts';
 import { PAXOS_RULES, type PaxosRules } from './rules.ts';
 import type { Slots } from './slots.ts';
 
 const ROLES: readonly Role[] = ['follower', 'candidate', 'leader'];
 const NEVER = Number.MAX_SAFE_INTEGER;
-const MAX_PROMISE_ENTRIES = 1024;
-const MAX_PROMISE_BYTES = 1024 * 1024;
+/** A prepare from this index asks for an empty page. */
+const BEYOND_LOG = Number.MAX_SAFE_INTEGER;
 
 export interface ElectionCallbacks {
   /** Whether this member may campaign: it is registered, and no snapshot is replacing its state. */
@@ -55,6 +56,7 @@ export class Election extends SerializableState {
   readonly #rules: PaxosRules;
   readonly #leaseReads: boolean;
   readonly #slots: Slots;
+  readonly #pager: PromisePager;
   readonly #membership: Membership;
   readonly #suspectLog: SuspectLog;
   readonly #callbacks: ElectionCallbacks;
@@ -89,6 +91,7 @@ export class Election extends SerializableState {
     this.#rules = options.rules ?? PAXOS_RULES;
     this.#leaseReads = options.leaseReads ?? false;
     this.#slots = slots;
+    this.#pager = new PromisePager(context, slots);
     this.#membership = membership;
     this.#suspectLog = suspectLog;
     this.#callbacks = callbacks;
@@ -142,7 +145,12 @@ export class Election extends SerializableState {
       this.#backOff();
       this.#promise(ballot);
     }
-    const { accepted, nextIndex } = this.#slots.readPage(fromIndex, MAX_PROMISE_ENTRIES, MAX_PROMISE_BYTES);
+    const page = this.#pager.read(ballot, fromIndex);
+    // A rival would have to fetch the same pages again, and be pre-empted in turn.
+    const isFetchingFromOthers = fromIndex === BEYOND_LOG && !this.#suspectLog.isSuspect;
+    if (!isHigherBallot && (this.#pager.isMakingProgress || isFetchingFromOthers)) this.#resetDeadline();
+    if (page === null) return;
+    const { accepted, nextIndex } = page;
     const reported = accepted.filter(({ entry }) => this.#rules.tells(entry.index, context.commitIndex));
     this.#suspectLog.votedTerm = ballot;
     const type = this.#suspectLog.isSuspect ? 'suspectPromise' : 'promise';
@@ -284,7 +292,7 @@ export class Election extends SerializableState {
   retransmitPrepares(): void {
     for (const [peer, fromIndex] of this.#candidacy?.pendingPeers ?? []) this.#sendPrepare(peer, fromIndex);
     // An empty page is enough to learn that the operator has overridden the suspicion.
-    for (const peer of this.#candidacy?.suspectVoters ?? []) this.#sendPrepare(peer, Number.MAX_SAFE_INTEGER);
+    for (const peer of this.#candidacy?.suspectVoters ?? []) this.#sendPrepare(peer, BEYOND_LOG);
   }
 
   #sendPrepare(peer: number, fromIndex: number): void {
@@ -299,8 +307,10 @@ export class Election extends SerializableState {
     if (!candidacy.onPromise(from, cluster, promise, this.#rules.binds)) return;
     if (promise.type === 'suspectPromise') candidacy.suspectVoters.add(from);
     if (this.#reconcileBootstrapList(candidacy)) return this.#backOff();
-    if (promise.nextIndex > 0) this.#sendPrepare(from, promise.nextIndex);
-    else this.#prepareOrPromise(candidacy);
+    if (promise.nextIndex === 0) return this.#prepareOrPromise(candidacy);
+    this.#sendPrepare(from, promise.nextIndex);
+    // Members whose promise is complete must not time out meanwhile.
+    for (const peer of this.#membership.voters) if (candidacy.hasPromised(peer)) this.#sendPrepare(peer, BEYOND_LOG);
   }
 
   /**
@@ -419,6 +429,7 @@ export class Election extends SerializableState {
     this.#mayReuseBallot = field(bool, this.#mayReuseBallot);
     this.#transferBallot = field(varint, this.#transferBallot);
     this.#lastLeaderContactUs = field(varintOr(Number.NEGATIVE_INFINITY), this.#lastLeaderContactUs);
+    this.#pager.serializeFields(field);
     this.#candidacy = field(orNull(objectCodec(() => new Candidacy(0, 0, 0, []))), this.#candidacy);
   }
 }

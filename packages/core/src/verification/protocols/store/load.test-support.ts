@@ -42,7 +42,7 @@ export class LoadedCluster {
   constructor(
     protocol: 'raft' | 'paxos',
     conditions: Conditions,
-    overrides: { snapshotEntries?: number; trailingEntries?: number } = {},
+    overrides: { members?: number; snapshotEntries?: number; trailingEntries?: number } = {},
   ) {
     const diskSpeed = { minLatencyUs: 500, maxLatencyUs: 500 };
     const options = { seed: 1, members: 3, timing: DEFAULT_TIMING, diskSpeed, ...overrides };

@@ -63,6 +63,28 @@ describe.each(['raft', 'paxos'] as const)('%s', (protocol) => {
     expect(cluster.member(leader).status()?.role).not.toBe('leader');
   });
 
+  it.each([
+    { members: 3, conditions: NARROW, seconds: 25 },
+    { members: 5, conditions: NARROW, seconds: 35 },
+    { members: 3, conditions: {}, seconds: 3 },
+  ])('replaces a leader that leaves 640 kB uncommitted, with %j', ({ members, conditions, seconds }) => {
+    const loaded = new LoadedCluster(protocol, {}, { members });
+    const { cluster } = loaded;
+    const [leader = 0, follower = 0, , , uninformed] = loaded.members;
+    loaded.offer({ ...OVERLOAD, perSecond: 4_000, seconds: 0.04, at: [0] });
+    cluster.filter = (_, to) => (to === leader || to === uninformed ? 'drop' : 'deliver');
+    for (let count = 0; count < 80; count++)
+      cluster.propose(leader, { type: 'put', key: Uint8Array.of(1), value: new Uint8Array(8_000) });
+    cluster.run(20_000);
+    cluster.crash(leader);
+    cluster.filter = null;
+    loaded.setConditions(conditions);
+    const { commitIndex = 0, lastIndex = 0 } = cluster.member(follower).status() ?? {};
+    expect(lastIndex - commitIndex).toBeGreaterThanOrEqual(80);
+    cluster.run(seconds * 1e6);
+    expect(listOutcomes(loaded.offer({ ...LIGHT_LOAD, at: [1] }).writes)).toEqual(['applied']);
+  });
+
   it('retransmits a large proposal that was lost while others commit', () => {
     const loaded = new LoadedCluster(protocol, {});
     const { cluster } = loaded;
