@@ -12,7 +12,8 @@ export class EventLoopMonitor {
   readonly #queueName: string;
   readonly #ttlMs: number;
   #sliceEndMs: number | null = null;
-  #isProbing = false;
+  #runningCount = 0;
+  #probeDueMs: number | null = null;
 
   constructor(clock: Clock, queueName: string, ttlMs: number) {
     this.#clock = clock;
@@ -32,18 +33,33 @@ export class EventLoopMonitor {
     return true;
   }
 
+  onJobStarted(): void {
+    this.#runningCount++;
+    if (this.#probeDueMs === null) void this.#probe();
+  }
+
+  onJobEnded(): void {
+    this.#checkDelay();
+    this.#runningCount--;
+  }
+
   /** Measures how late a timer fires, from now until no job runs. */
-  async probeWhile(isBusy: () => boolean): Promise<void> {
-    if (this.#isProbing) return;
-    this.#isProbing = true;
+  async #probe(): Promise<void> {
     const intervalMs = this.#ttlMs * PROBE_FRACTION;
-    do {
-      const dueMs = this.#clock.monotonicMs() + intervalMs;
+    while (this.#runningCount > 0) {
+      this.#probeDueMs = this.#clock.monotonicMs() + intervalMs;
       await this.#clock.sleep(intervalMs, undefined, true);
-      const blockedMs = Math.round(this.#clock.monotonicMs() - dueMs);
-      if (blockedMs >= this.#ttlMs * WARNING_FRACTION) this.#warn(blockedMs);
-    } while (isBusy());
-    this.#isProbing = false;
+      if (this.#runningCount > 0) this.#checkDelay();
+    }
+    this.#probeDueMs = null;
+  }
+
+  #checkDelay(): void {
+    const nowMs = this.#clock.monotonicMs();
+    const blockedMs = Math.round(nowMs - (this.#probeDueMs ?? nowMs));
+    if (blockedMs < this.#ttlMs * WARNING_FRACTION) return;
+    this.#probeDueMs = nowMs;
+    this.#warn(blockedMs);
   }
 
   #warn(blockedMs: number): void {

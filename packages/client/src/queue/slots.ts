@@ -198,10 +198,11 @@ export class Slots<T> {
       !isQuarantined || !this.heldJobs.some(this.#attemptRunner.needsQuarantine),
       'Q8: quarantined jobs run one at a time',
     );
-    void this.#monitor.probeWhile(() => !this.isIdle);
+    this.#monitor.onJobStarted();
     const running = this.#attemptRunner.run(job).then((outcome: Outcome) => {
       const elapsedMs = this.#clock.monotonicMs() - heldJob.sinceMs;
       this.#averageJobMs += (this.#sampleCount++ === 0 ? 1 : SMOOTHING) * (elapsedMs - this.#averageJobMs);
+      this.#monitor.onJobEnded();
       this.#running.delete(heldJob);
       this.#unrecordedStarts.delete(heldJob);
       if (isQuarantined) this.#exclusiveUntilMs = 0;
