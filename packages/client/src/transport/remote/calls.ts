@@ -74,7 +74,16 @@ export class RequestSender {
     const call = new Call(type, timeoutMs, signal, this.#connections, this.#clock, this.#closeSignal);
     if (type === 'write' && this.#writeBarriers.size > 0)
       await call.withDeadline(() => Promise.all(this.#writeBarriers));
-    return call.run(method, message, trace, type === 'write' ? this.#writeLimiter : null);
+    if (type === 'read') return call.run(method, message, trace, null);
+    const limiter = this.#writeLimiter;
+    if (!limiter.tryAcquire()) await call.waitForPermit(limiter);
+    let response: Uint8Array | undefined;
+    try {
+      response = await call.run(method, message, trace, limiter);
+      return response;
+    } finally {
+      limiter.release(response !== undefined);
+    }
   }
 }
 
@@ -110,49 +119,41 @@ class Call {
     this.#startedMs = clock.monotonicMs();
   }
 
+  async waitForPermit(limiter: WriteLimiter): Promise<void> {
+    if (await limiter.wait(MAX_WAIT_FRACTION * this.#remainingMs(), this.#signal)) return;
+    this.#throwIfAbortedOrTimedOut('notApplied');
+    // Without a connection, the writes ahead are stuck for another reason than overload.
+    const failure = this.#connections.usableConnection === null ? this.#connections.connectFailure : null;
+    const text = failure?.message ?? 'too many requests are waiting. Retry later';
+    throw toClientError({ code: unknownAsNoAnswer(failure?.code ?? 'TooManyRequests'), text }, 'notApplied');
+  }
+
   async run(
     method: string,
     message: Uint8Array,
     trace: CallTrace | undefined,
     limiter: WriteLimiter | null,
   ): Promise<Uint8Array> {
-    if (
-      limiter?.tryAcquire() === false &&
-      !(await limiter.wait(MAX_WAIT_FRACTION * this.#remainingMs(), this.#signal))
-    ) {
+    for (;;) {
+      const connection =
+        this.#connections.usableConnection ??
+        (await this.withDeadline((signal) => this.#connections.getConnection(signal)));
       this.#throwIfAbortedOrTimedOut('notApplied');
-      throw toClientError(
-        { code: 'TooManyRequests', text: 'too many requests are waiting. Retry later' },
-        'notApplied',
-      );
-    }
-    let hasSucceeded = false;
-    try {
-      for (;;) {
-        const connection =
-          this.#connections.usableConnection ??
-          (await this.withDeadline((signal) => this.#connections.getConnection(signal)));
-        this.#throwIfAbortedOrTimedOut('notApplied');
-        trace?.onAttempt(connection.endpoint);
-        const options = { timeoutMs: this.#remainingMs(), signal: this.#signal, metadata: trace?.metadata };
-        try {
-          const response = await connection.call(method, message, options, this.#type === 'read');
-          hasSucceeded = true;
-          return response;
-        } catch (error) {
-          const failure = classifyOrRethrow(error);
-          if (failure.remedy === 'laterAttempt' || failure.code === 'Timeout') limiter?.onOverload();
-          // etcd checks its quota again while it applies a write, and then reports the error without undoing it.
-          const isRejected = failure.isRejected && failure.code !== 'NoSpace';
-          const outcome = this.#type === 'read' || isRejected ? 'notApplied' : 'unknown';
-          this.#throwIfAbortedOrTimedOut(outcome);
-          if (failure.code === 'NoSpace') this.#leaveFullMember(connection, failure);
-          if (outcome === 'unknown' || failure.remedy === 'none') throw toClientError(failure, outcome, error);
-          await this.#prepareRetry(connection, failure, error, options.timeoutMs - this.#remainingMs());
-        }
+      trace?.onAttempt(connection.endpoint);
+      const options = { timeoutMs: this.#remainingMs(), signal: this.#signal, metadata: trace?.metadata };
+      try {
+        return await connection.call(method, message, options, this.#type === 'read');
+      } catch (error) {
+        const failure = classifyOrRethrow(error);
+        if (failure.remedy === 'laterAttempt' || failure.code === 'Timeout') limiter?.onOverload();
+        // etcd checks its quota again while it applies a write, and then reports the error without undoing it.
+        const isRejected = failure.isRejected && failure.code !== 'NoSpace';
+        const outcome = this.#type === 'read' || isRejected ? 'notApplied' : 'unknown';
+        this.#throwIfAbortedOrTimedOut(outcome);
+        if (failure.code === 'NoSpace') this.#leaveFullMember(connection, failure);
+        if (outcome === 'unknown' || failure.remedy === 'none') throw toClientError(failure, outcome, error);
+        await this.#prepareRetry(connection, failure, error, options.timeoutMs - this.#remainingMs());
       }
-    } finally {
-      limiter?.release(hasSucceeded);
     }
   }
 

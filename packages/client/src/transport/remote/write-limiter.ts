@@ -44,7 +44,7 @@ export class WriteLimiter {
     await this.#clock.sleep(timeoutMs, waiter.signal);
     waiter.release();
     if (!this.#waiters.delete(waiter)) return true;
-    this.onOverload();
+    if (signal?.aborted !== true) this.onOverload();
     return false;
   }
 
