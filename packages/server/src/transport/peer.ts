@@ -261,7 +261,9 @@ export class Peer {
   /** Returns how much a channel could send without waiting. That is unlimited unless it is paced. */
   getFreeBytes(channel: number): number {
     const connection = this.#sendingConnection;
-    return (connection && this.#findPacer(connection, channel))?.freeBytes ?? Infinity;
+    // A pacer starts from the round trip of the handshake.
+    if (connection?.isOpen !== true) return Infinity;
+    return this.#findPacer(connection, channel)?.freeBytes ?? Infinity;
   }
 
   #findPacer(connection: Connection, channel: number): Pacer | null {
