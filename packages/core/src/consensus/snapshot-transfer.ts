@@ -80,9 +80,15 @@ export class SnapshotTransfer extends SerializableState {
     const chunkBytes = this.#chunkBytes;
     const end = Math.min(this.#sizeBytes, this.#acknowledgedOffset + this.#options.windowChunks * chunkBytes);
     const chunks: ChunkRequest[] = [];
-    for (; this.#nextOffset < end && this.#window.isOpen; this.#nextOffset += chunkBytes) {
-      chunks.push({ index: this.#index, offset: this.#nextOffset, lengthMax: chunkBytes });
-      this.#window.onSent(this.#nextOffset + chunkBytes, chunkBytes);
+    while (this.#nextOffset < end && this.#window.isOpen) {
+      const offset = this.#nextOffset;
+      // The file is read and checksummed in whole pieces, so a chunk that straddles two of them costs double.
+      const pieceBytesLeft = this.#options.chunkBytes - (offset % this.#options.chunkBytes);
+      const isLast = offset + chunkBytes >= this.#sizeBytes;
+      const lengthMax = isLast ? chunkBytes : Math.min(chunkBytes, pieceBytesLeft);
+      chunks.push({ index: this.#index, offset, lengthMax });
+      this.#nextOffset += lengthMax;
+      this.#window.onSent(this.#nextOffset, lengthMax);
     }
     return chunks;
   }
