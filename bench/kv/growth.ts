@@ -113,7 +113,7 @@ async function measurePoint(
   }
 }
 
-/** The clusters take turns in the warm-up too. A member that is idle for several seconds shrinks its heap, and is then slower. */
+/** The clusters take turns in the warm-up too, so that neither begins its measurement after a long idle time. */
 async function runPuts(clusters: readonly Cluster[], valueBytes: number, plan: Plan): Promise<Slice[][]> {
   const loads: LoadGenerator<Operation>[] = [];
   try {
