@@ -34,20 +34,32 @@ export interface TunnelOwner {
   readonly redial: (staleAfterMs: number, isOpenSuspect: boolean) => boolean;
 }
 
+type Route = readonly number[];
+
+/** How frames reach the peer: `direct` ─► `relayed` ◄─► `lost`. A new direct connection ends both of the latter. */
+type Link =
+  | { readonly state: 'direct' }
+  | { readonly state: 'relayed'; readonly relays: Route; readonly connection: Connection }
+  | { readonly state: 'lost'; readonly relays: Route };
+
+/**
+ * The search for a route: `idle` ─► `choosing` the shortest offer ─► `dialling` ─► `idle`. It runs beside the link,
+ * which stays until a new connection is open, so a false alarm loses nothing.
+ */
+type Search =
+  | { readonly state: 'idle' }
+  | { readonly state: 'choosing'; readonly relays: Route; readonly timer: NodeJS.Timeout }
+  | { readonly state: 'dialling'; readonly stream: Socket };
+
+/** The failed attempts since the last connection. Their routes are skipped, until a whole request offers no other. */
+const createFailures = () => ({ count: 0, routes: new Set<string>(), skippedRequestId: null as number | null });
+
 export class Tunnel {
   readonly #options: TunnelOptions;
   readonly #owner: TunnelOwner;
-  #current: { readonly relays: readonly number[]; readonly connection: Connection } | null = null;
-  /** The shortest route offered so far, until it is dialled. */
-  #candidate: { readonly relays: readonly number[]; readonly timer: NodeJS.Timeout } | null = null;
-  /** The stream of the attempt in progress. */
-  #attempt: Socket | null = null;
-  #consecutiveFailures = 0;
-  /** Routes that have failed are skipped, until a whole request has offered no other. */
-  readonly #failedRoutes = new Set<string>();
-  #skippedRequestId: number | null = null;
-  /** The route that was last reported, until the direct link is back. */
-  #reportedRoute: string | null = null;
+  #link: Link = { state: 'direct' };
+  #search: Search = { state: 'idle' };
+  #failures = createFailures();
   #keepAliveAtMs = -Infinity;
   #quietUntilMs = -Infinity;
   #redialledAtMs = -Infinity;
@@ -59,11 +71,11 @@ export class Tunnel {
   }
 
   get connection(): Connection | null {
-    return this.#current?.connection ?? null;
+    return this.#link.state === 'relayed' ? this.#link.connection : null;
   }
 
   get relays(): readonly number[] {
-    return this.#current?.relays ?? [];
+    return this.#link.state === 'relayed' ? this.#link.relays : [];
   }
 
   /**
@@ -71,7 +83,7 @@ export class Tunnel {
    * a tunnel, or asks for one, understands the padding (T6).
    */
   get isDirectLinkSuspect(): boolean {
-    return this.#current !== null || performance.now() - this.#requestedAtMs < this.#options.periodMs;
+    return this.#link.state === 'relayed' || performance.now() - this.#requestedAtMs < this.#options.periodMs;
   }
 
   /** Called when this member begins to dial the peer, and each time its keep-alive is due. */
@@ -85,10 +97,11 @@ export class Tunnel {
     // The peer's silence is this member's own fault if its keep-alives were late (T1).
     if (this.#isKeepAliveLate() || performance.now() < this.#quietUntilMs) return;
     this.#requestedAtMs = performance.now();
-    if (this.#redialFirst(relays.length === 0) || relays.length === 0 || this.#attempt !== null) return;
-    if (this.#skippedRequestId !== null && this.#skippedRequestId !== requestId) this.#failedRoutes.clear();
-    this.#skippedRequestId = this.#failedRoutes.has(relays.join()) ? requestId : null;
-    if (this.#skippedRequestId === null) this.#offer(relays);
+    if (this.#redialFirst(relays.length === 0) || relays.length === 0 || this.#search.state === 'dialling') return;
+    const failures = this.#failures;
+    if ((failures.skippedRequestId ?? requestId) !== requestId) failures.routes.clear();
+    failures.skippedRequestId = failures.routes.has(relays.join()) ? requestId : null;
+    if (failures.skippedRequestId === null) this.#offer(relays);
   }
 
   /** A rejection proves that the link works, at least until the next attempt is due (T1). */
@@ -97,21 +110,17 @@ export class Tunnel {
   }
 
   onDirectConnection(): void {
-    this.close();
-    this.#onConnected();
-    if (this.#reportedRoute === null) return;
-    this.#reportedRoute = null;
-    this.#options.onRouteChange(null);
+    this.#becomeConnected({ state: 'direct' });
   }
 
   /** Ends the tunnel without `onLost`. Frames that were already written are still sent. */
   close(): void {
-    this.#dropCandidate();
-    this.#attempt?.destroy();
-    this.#attempt = null;
-    this.connection?.flush();
-    this.connection?.close();
-    this.#current = null;
+    this.#abandonSearch();
+    if (this.#link.state !== 'relayed') return;
+    const { relays, connection } = this.#link;
+    this.#link = { state: 'lost', relays };
+    connection.flush();
+    connection.close();
   }
 
   /**
@@ -121,7 +130,7 @@ export class Tunnel {
   #redialFirst(isFromPeer: boolean): boolean {
     const nowMs = performance.now();
     const { periodMs } = this.#options;
-    if (this.#reportedRoute !== null || nowMs - this.#redialledAtMs < HEAD_START_INTERVAL_PERIODS * periodMs)
+    if (this.#link.state !== 'direct' || nowMs - this.#redialledAtMs < HEAD_START_INTERVAL_PERIODS * periodMs)
       return false;
     if (!this.#owner.redial(QUIET_PERIODS * periodMs, isFromPeer)) return false;
     this.#redialledAtMs = nowMs;
@@ -137,64 +146,62 @@ export class Tunnel {
     this.#quietUntilMs = performance.now() + periods * this.#options.periodMs;
   }
 
-  #onConnected(): void {
+  #becomeConnected(link: Link): void {
+    const [before, after = null] = [this.#link, link].map((each) => (each.state === 'direct' ? null : each.relays));
+    this.close();
+    this.#link = link;
+    this.#failures = createFailures();
     this.#beQuiet();
-    this.#consecutiveFailures = 0;
-    this.#failedRoutes.clear();
+    if (before?.join() !== after?.join()) this.#options.onRouteChange(after);
   }
 
-  #offer(relays: readonly number[]): void {
-    if (relays.length >= (this.#candidate?.relays.length ?? Infinity)) return;
-    this.#dropCandidate();
+  #abandonSearch(): void {
+    const search = this.#search;
+    this.#search = { state: 'idle' };
+    if (search.state === 'choosing') clearTimeout(search.timer);
+    if (search.state === 'dialling') search.stream.destroy();
+  }
+
+  #offer(relays: Route): void {
+    if (this.#search.state === 'choosing' && relays.length >= this.#search.relays.length) return;
+    this.#abandonSearch();
     if (relays.length === 1) return this.#dial(relays);
-    const dial = (): void => {
-      this.#candidate = null;
-      this.#dial(relays);
-    };
-    this.#candidate = { relays, timer: setTimeout(dial, SHORTER_ROUTE_PERIODS * this.#options.periodMs) };
+    const timer = setTimeout(() => this.#dial(relays), SHORTER_ROUTE_PERIODS * this.#options.periodMs);
+    this.#search = { state: 'choosing', relays, timer };
   }
 
-  #dropCandidate(): void {
-    clearTimeout(this.#candidate?.timer);
-    this.#candidate = null;
-  }
-
-  /** Any earlier connection stays until the new one is open, so a false alarm loses nothing. */
-  #dial(relays: readonly number[]): void {
+  #dial(relays: Route): void {
     const { periodMs, openStream, handshake } = this.#options;
+    /** Returns whether this attempt was still the current one. */
+    const endAttempt = (): boolean => {
+      clearTimeout(timer);
+      const isCurrent = this.#search.state === 'dialling' && this.#search.stream === stream;
+      if (isCurrent) this.#search = { state: 'idle' };
+      return isCurrent;
+    };
     const stream = openStream(relays, (readyStream) => {
       const connection = handshake(readyStream, {
         onOpen: () => {
-          clearTimeout(timer);
-          if (this.#attempt === stream) this.#onOpen(relays, connection);
+          if (!endAttempt()) return;
+          this.#becomeConnected({ state: 'relayed', relays, connection });
+          this.#owner.onOpen();
         },
         onClose: () => {
           readyStream.destroy();
           if (this.connection !== connection) return;
-          this.#current = null;
+          this.#link = { state: 'lost', relays };
           this.#owner.onLost();
         },
       });
     });
+    this.#search = stream === null ? { state: 'idle' } : { state: 'dialling', stream };
     if (stream === null) return;
-    this.#attempt = stream;
-    const timer = setTimeout(() => stream.destroy(), (relays.length + this.#consecutiveFailures) * periodMs);
+    const periods = relays.length + Math.min(this.#failures.count, MAX_EXTRA_PERIODS);
+    const timer = setTimeout(() => stream.destroy(), periods * periodMs);
     stream.once('close', () => {
-      clearTimeout(timer);
-      if (this.#attempt !== stream) return;
-      this.#attempt = null;
-      this.#consecutiveFailures = Math.min(this.#consecutiveFailures + 1, MAX_EXTRA_PERIODS);
-      this.#failedRoutes.add(relays.join());
+      if (!endAttempt()) return;
+      this.#failures.count++;
+      this.#failures.routes.add(relays.join());
     });
-  }
-
-  #onOpen(relays: readonly number[], connection: Connection): void {
-    this.#attempt = null;
-    this.close();
-    this.#current = { relays, connection };
-    this.#onConnected();
-    if (this.#reportedRoute !== relays.join()) this.#options.onRouteChange(relays);
-    this.#reportedRoute = relays.join();
-    this.#owner.onOpen();
   }
 }
