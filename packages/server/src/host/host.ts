@@ -211,7 +211,6 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       clusterMembers: this.clusterMembers,
       admission: this.admission,
       status: () => this.status(),
-      onHeard: (peer) => this.#quorumMonitor.onFrameFrom(peer),
       onLinkChange: (peer, isUp) => {
         this.checks.onActivity();
         if (!isUp) return this.#world.onUnreachable(peer);
@@ -243,7 +242,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   #newQuorumMonitor(): QuorumMonitor {
     return new QuorumMonitor({
-      clock: this.options.clock,
+      records: this.links.records,
       member: this.options.self.id,
       timing: this.options.timing ?? {},
       status: () => this.status(),

@@ -3,6 +3,7 @@ import { assert, type DriverStatus, type Network, protocolOf } from '@polder/cor
 import { CHANNELS } from '../base/channels.ts';
 import { getElectionTimeoutMs } from '../base/timing.ts';
 import { MemberEventLog } from '../causality/member-event-log.ts';
+import { PeerRecords } from '../transport/peer-records.ts';
 import { PLAIN_TCP, tlsSockets } from '../transport/peer-sockets.ts';
 import { PeerTransport } from '../transport/peer-transport.ts';
 import { type MemberTransport, NO_PEERS } from './local-network.ts';
@@ -18,8 +19,6 @@ interface LinkDependencies {
   readonly clusterMembers: ClusterMembers;
   readonly admission: Admission;
   readonly status: () => DriverStatus;
-  /** Called for every frame, even if its sender is not admitted. */
-  readonly onHeard: (peer: number) => void;
   readonly onLinkChange: (peer: number, isUp: boolean) => void;
 }
 
@@ -27,6 +26,7 @@ export class PeerLinks {
   /** The TCP transport, or null if the member has no peers or they run in this process. */
   readonly tcp: PeerTransport | null = null;
   readonly transport: MemberTransport;
+  readonly records: PeerRecords;
   readonly eventLog: MemberEventLog | null = null;
   readonly #sender: Pick<MemberTransport, 'send'>;
   readonly #nameOf: (id: number) => string;
@@ -35,9 +35,11 @@ export class PeerLinks {
   /** Throws `InvalidOptions`. */
   constructor(options: ResolvedOptions, dependencies: LinkDependencies) {
     const { cluster, self, network, certificates, eventLog, logger } = options;
-    const { directory, clusterMembers, admission, status, onHeard, onLinkChange } = dependencies;
+    const { directory, clusterMembers, admission, status, onLinkChange } = dependencies;
+    const records = new PeerRecords(options.clock);
+    this.records = records;
     const onFrame = (from: number, directoryId: number, frame: Uint8Array, channel: number): void => {
-      onHeard(from);
+      records.get(from).messageAtMs = records.clock.nowMs();
       if (!admission.filterFrame(from, channel, frame)) return;
       this.eventLog?.received(from, channel, frame);
       this.#channels.get(channel)?.(from, directoryId, frame);
@@ -53,6 +55,7 @@ export class PeerLinks {
       this.tcp = new PeerTransport({
         directory,
         admission,
+        records,
         onFrame,
         onLinkChange,
         sockets: certificates.peers === null ? PLAIN_TCP : tlsSockets(certificates.peers),

@@ -1,6 +1,7 @@
 import type { DriverStatus } from '@polder/core';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { SYSTEM_CLOCK } from '../base/clock.ts';
+import { PeerRecords } from '../transport/peer-records.ts';
 import { QuorumMonitor } from './quorum-monitor.ts';
 
 const POLL_INTERVAL_MS = 125;
@@ -11,6 +12,7 @@ let cutOffCount: number;
 let voters: readonly number[];
 let silentVoters: readonly number[];
 let cutOffReason: string;
+let records: PeerRecords;
 let monitor: QuorumMonitor;
 let probedPeers: Set<number>;
 /** The members that send frames continuously. */
@@ -22,6 +24,7 @@ function start(size: number, elapsedMs = 10_000): void {
   voters = Array.from({ length: size }, (_, index) => index + 1);
   [nowMs, leader, cutOffCount, senders, responders] = [0, 2, 0, [2], voters];
   probedPeers = new Set();
+  records = new PeerRecords({ ...SYSTEM_CLOCK, nowMs: () => nowMs, soon: (callback) => callback() });
   monitor = new QuorumMonitor({
     member: 1,
     timing: { electionTimeoutUs: 1_000_000, proposalTimeoutUs: 5_000_000 },
@@ -32,21 +35,25 @@ function start(size: number, elapsedMs = 10_000): void {
     },
     probe: (peer) => {
       probedPeers.add(peer);
-      if (responders.includes(peer)) monitor.onFrameFrom(peer);
+      if (responders.includes(peer)) hear(peer);
     },
     onCutOff: (ids, message) => {
       cutOffCount++;
       [silentVoters, cutOffReason] = [ids, message];
     },
-    clock: { ...SYSTEM_CLOCK, nowMs: () => nowMs },
+    records,
   });
   advance(elapsedMs);
+}
+
+function hear(peer: number): void {
+  records.get(peer).messageAtMs = records.clock.nowMs();
 }
 
 function advance(ms: number): void {
   for (const endMs = nowMs + ms; nowMs < endMs; ) {
     nowMs += POLL_INTERVAL_MS;
-    for (const peer of senders) monitor.onFrameFrom(peer);
+    for (const peer of senders) hear(peer);
     monitor.poll();
   }
 }
@@ -95,7 +102,7 @@ it('a follower detects that it is in a minority partition together with its lead
 it('a member stops counting as cut off as soon as it has a leader', () => {
   [senders, responders, leader] = [[], [], 0];
   advance(5_000);
-  monitor.onFrameFrom(2);
+  hear(2);
   leader = 2;
   expect([monitor.isCutOff, cutOffCount]).toEqual([false, 1]);
 });
@@ -111,6 +118,8 @@ it('after the voters change, newly probed members have one election timeout to r
 
 it('time during which this process was paused does not count as peer silence', () => {
   responders = [];
+  monitor.start(true);
+  onTestFinished(() => monitor.stop());
   nowMs += 60_000;
   monitor.poll();
   expect(monitor.isCutOff).toBe(false);
@@ -158,7 +167,7 @@ it('a sole voter does not report a missing leader just because a slow startup de
     status: () => ({ leader: 0, configuration }) as unknown as DriverStatus,
     probe: () => {},
     onCutOff: () => {},
-    clock: { ...SYSTEM_CLOCK, nowMs: () => elapsedMs },
+    records: new PeerRecords({ ...SYSTEM_CLOCK, nowMs: () => elapsedMs }),
   });
   elapsedMs = 2_000;
   expect(soleVoterMonitor.isLeaderOverdue).toBe(false);
@@ -174,7 +183,7 @@ it.each([0, 100, 200, 300, 400])(
     const run = (durationMs: number): void => {
       for (let i = 0; i < durationMs; i++) {
         nowMs++;
-        if (nowMs % 100 === 0) for (const peer of senders) monitor.onFrameFrom(peer);
+        if (nowMs % 100 === 0) for (const peer of senders) hear(peer);
         vi.advanceTimersByTime(1);
       }
     };

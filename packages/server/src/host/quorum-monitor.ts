@@ -10,10 +10,11 @@
  * During an election the members still hear from each other, so requests wait for the new leader.
  */
 import { type DriverStatus, type RaftTiming, votingSets } from '@polder/core';
-import { type Cancel, type Clock } from '../base/clock.ts';
+import { DEFAULT_TIMING } from '@polder/core/internal';
+import type { Cancel } from '../base/clock.ts';
 import { getElectionTimeoutMs } from '../base/timing.ts';
+import type { PeerRecords } from '../transport/peer-records.ts';
 
-const PROPOSAL_TIMEOUT_US = 5_000_000;
 /**
  * The member counts as cut off after this many election timeouts without a leader. An election normally begins after
  * one to two timeouts.
@@ -32,14 +33,13 @@ export interface QuorumMonitorOptions {
    * message.
    */
   readonly onCutOff: (silentVoters: readonly number[], reason: string) => void;
-  readonly clock: Clock;
+  readonly records: PeerRecords;
 }
 
 export class QuorumMonitor {
   readonly #options: QuorumMonitorOptions;
   readonly #electionTimeoutMs: number;
   readonly #gracePeriodMs: number;
-  readonly #lastHeardMs = new Map<number, number>();
   /** Silence is measured from this time. It is in the future during the grace period after startup. */
   #silenceStartMs: number;
   #startedAtMs: number;
@@ -47,7 +47,6 @@ export class QuorumMonitor {
   #hasLeader = false;
   /** When this member last knew a leader. */
   #leaderLastKnownAtMs = Number.NEGATIVE_INFINITY;
-  #lastPollMs: number;
   readonly #pollIntervalMs: number;
   /** The planned time between the last poll and the next. */
   #pollDelayMs: number;
@@ -55,14 +54,13 @@ export class QuorumMonitor {
   #stopPolling: Cancel | null = null;
 
   constructor(options: QuorumMonitorOptions) {
-    const { proposalTimeoutUs = PROPOSAL_TIMEOUT_US } = options.timing;
+    const { proposalTimeoutUs = DEFAULT_TIMING.proposalTimeoutUs } = options.timing;
     this.#options = options;
     this.#electionTimeoutMs = getElectionTimeoutMs(options.timing);
     this.#pollIntervalMs = this.#electionTimeoutMs / POLLS_PER_TIMEOUT;
     this.#pollDelayMs = this.#pollIntervalMs;
     this.#gracePeriodMs = proposalTimeoutUs / 1_000;
-    this.#lastPollMs = this.#options.clock.nowMs();
-    this.#startedAtMs = this.#lastPollMs;
+    this.#startedAtMs = this.#options.records.clock.nowMs();
     this.#silenceStartMs = this.#startedAtMs + this.#gracePeriodMs;
   }
 
@@ -77,7 +75,7 @@ export class QuorumMonitor {
    */
   get isLeaderOverdue(): boolean {
     if (this.#options.status().leader !== 0) return false;
-    const nowMs = this.#options.clock.nowMs();
+    const nowMs = this.#options.records.clock.nowMs();
     const leaderlessMs = nowMs - Math.max(this.#leaderLastKnownAtMs, this.#startedAtMs);
     // A sole voter always elects itself eventually, so give it the whole grace period.
     if (this.#votingSets.every((voters) => voters.length === 1 && voters[0] === this.#options.member)) {
@@ -93,21 +91,21 @@ export class QuorumMonitor {
    * called.
    */
   start(hasPeers: boolean): void {
-    this.#lastPollMs = this.#options.clock.nowMs();
-    this.#startedAtMs = this.#lastPollMs;
+    this.#startedAtMs = this.#options.records.clock.nowMs();
     this.#silenceStartMs = this.#startedAtMs + this.#gracePeriodMs;
     if (hasPeers) this.#schedulePoll();
   }
 
   /** Skips the polls that could find nothing: after a majority was heard, no probe is due for half a timeout. */
   #schedulePoll(): void {
-    const isInContact = this.#hasLeader && this.#hasHeardMajoritySince(this.#lastPollMs - this.#pollIntervalMs);
+    const { clock } = this.#options.records;
+    const isInContact = this.#hasLeader && this.#hasHeardMajoritySince(clock.nowMs() - this.#pollIntervalMs);
     this.#pollDelayMs = isInContact ? this.#electionTimeoutMs / 2 : this.#pollIntervalMs;
     const onTimer = (): void => {
       this.poll();
       if (this.#stopPolling !== null) this.#schedulePoll();
     };
-    this.#stopPolling = this.#options.clock.after(this.#pollDelayMs, onTimer, 'background');
+    this.#stopPolling = clock.after(this.#pollDelayMs, onTimer);
   }
 
   stop(): void {
@@ -115,18 +113,9 @@ export class QuorumMonitor {
     this.#stopPolling = null;
   }
 
-  /** Called for each frame from a peer. */
-  onFrameFrom(peer: number): void {
-    this.#lastHeardMs.set(peer, this.#options.clock.nowMs());
-  }
-
   /** Must be called several times per election timeout. */
   poll(): void {
-    const nowMs = this.#options.clock.nowMs();
-    // If this process was paused or busy, the peers' frames are still unread, so the silence proves nothing.
-    const wasBusy = nowMs - this.#lastPollMs > this.#pollDelayMs + this.#pollIntervalMs;
-    if (wasBusy && !this.#isCutOff) this.#silenceStartMs = Math.max(this.#silenceStartMs, nowMs);
-    this.#lastPollMs = nowMs;
+    const nowMs = this.#options.records.clock.nowMs();
     this.#evaluate();
     // Followers hear only from their leader unless they probe the others.
     if (this.#isMajorityPresumedAlive(nowMs - this.#electionTimeoutMs / 2)) return;
@@ -136,7 +125,7 @@ export class QuorumMonitor {
   }
 
   #evaluate(): void {
-    const nowMs = this.#options.clock.nowMs();
+    const nowMs = this.#options.records.clock.nowMs();
     const { leader, configurationIndex } = this.#options.status();
     // Restart the silence timer after a configuration change: the quorum may include peers not yet probed.
     if (configurationIndex !== this.#configurationIndex) this.#silenceStartMs = Math.max(this.#silenceStartMs, nowMs);
@@ -174,7 +163,7 @@ export class QuorumMonitor {
   }
 
   #hasHeardSince(id: number, sinceMs: number): boolean {
-    return id === this.#options.member || (this.#lastHeardMs.get(id) ?? Number.NEGATIVE_INFINITY) >= sinceMs;
+    return id === this.#options.member || this.#options.records.get(id).messageAtMs >= sinceMs;
   }
 }
 

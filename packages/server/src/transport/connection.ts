@@ -51,6 +51,8 @@ export interface ConnectionOptions {
   readonly logger: TransportLogger;
   readonly onOpen: (hello: Hello) => void;
   readonly onFrame: (hello: Hello, channel: number, payload: Uint8Array) => void;
+  /** Called whenever bytes arrive. */
+  readonly onRead?: () => void;
   /** Called when the other side rejects the handshake. */
   readonly onRejected?: (rejection: HandshakeRejection) => void;
   /** Returns whether a member may connect by this route. If not, its connection is closed without a reason. */
@@ -64,8 +66,6 @@ export interface ConnectionOptions {
 export class Connection {
   /** Whether the connection runs through other members. */
   isRelayed: boolean;
-  /** When the latest bytes arrived. */
-  lastReadAtMs = 0;
   /** How long connecting and the handshake took. That is at least two round trips. */
   openingMs = 0;
   readonly #createdAtMs = performance.now();
@@ -150,7 +150,7 @@ export class Connection {
 
   #onData(chunk: Uint8Array): void {
     if (this.#isClosed) return;
-    this.lastReadAtMs = performance.now();
+    this.#options.onRead?.();
     this.#options.counters.bytesReceived += chunk.length;
     let rest = chunk;
     if (this.#preambleBytesRead < PREAMBLE_BYTES) {
@@ -238,7 +238,7 @@ export class Connection {
     if (rejection !== null) return this.#reject(rejection);
     clearTimeout(this.#handshakeTimer);
     this.#peerHello = hello;
-    this.openingMs = this.lastReadAtMs - this.#createdAtMs;
+    this.openingMs = performance.now() - this.#createdAtMs;
     this.#reader.maxBytes = MAX_FRAME_BYTES;
     if (!isOutbound) this.#sendHello(hello.member, hello.to === ANY_MEMBER);
     onOpen(hello);

@@ -9,45 +9,37 @@ import type { Connection } from './connection.ts';
 /** Older versions ignore this frame, because they do not know its channel. */
 export const KEEP_ALIVE_FRAME = wrapFrame(CHANNELS.keepAlive, new Uint8Array(0));
 export const KEEP_ALIVE_INTERVAL_MS = 1_000;
-/** Number of missed keep-alives after which a peer counts as dead. etcd also waits 5 s. */
-const DEAD_AFTER_MISSES = 5;
-/** A peer that has missed fewer keep-alives than this is considered alive. */
-const SUSPECT_AFTER_MISSES = 2;
+/** A peer counts as dead after this many intervals of silence. etcd also waits 5 s. */
+const DEAD_AFTER_INTERVALS = 5;
+const SUSPECT_AFTER_INTERVALS = DEAD_AFTER_INTERVALS / 2;
 
-/**
- * A failure detector for one peer. It counts missed checks rather than elapsed time, so that a pause of this process
- * does not make the peer look dead.
- */
+/** Judges the incoming connection of one peer. */
 export class FailureDetector {
-  #connection: Connection | null = null;
-  #bytesRead = 0;
-  #missedChecks = 0;
+  /** The connection on which the peer has sent a keep-alive. Only there are further ones expected. */
+  armedConnection: Connection | null = null;
+  readonly #countSilentIntervals: () => number;
+  #excusedChecks = 0;
 
-  /** Called when the peer has sent a keep-alive on this connection. From then on, keep-alives are expected. */
-  onKeepAlive(connection: Connection): void {
-    if (this.#connection !== connection) this.#bytesRead = 0;
-    this.#connection = connection;
+  constructor(countSilentIntervals: () => number) {
+    this.#countSilentIntervals = countSilentIntervals;
   }
 
   /** Postpones the timeout, without making a suspect peer look alive. */
   postpone(): void {
-    this.#missedChecks = Math.min(this.#missedChecks, SUSPECT_AFTER_MISSES);
+    this.#excusedChecks = Math.floor(SUSPECT_AFTER_INTERVALS);
   }
 
-  /** Whether data from the peer has recently arrived on this connection. */
   isAlive(connection: Connection | null): boolean {
-    return connection?.isOpen === true && connection === this.#connection && this.#missedChecks < SUSPECT_AFTER_MISSES;
+    return this.#isArmed(connection) && this.#countSilentIntervals() < SUSPECT_AFTER_INTERVALS;
   }
 
   /** Returns whether the peer has been silent for too long. Call this once per keep-alive interval. */
   checkForTimeout(connection: Connection | null): boolean {
-    if (connection === null || connection !== this.#connection) {
-      this.#missedChecks = 0;
-      return false;
-    }
-    // Any received bytes count, because a large frame can delay keep-alives on a slow connection.
-    this.#missedChecks = connection.bytesRead === this.#bytesRead ? this.#missedChecks + 1 : 0;
-    this.#bytesRead = connection.bytesRead;
-    return this.#missedChecks >= DEAD_AFTER_MISSES;
+    if (this.#excusedChecks-- > 0) return false;
+    return this.#isArmed(connection) && this.#countSilentIntervals() >= DEAD_AFTER_INTERVALS;
+  }
+
+  #isArmed(connection: Connection | null): boolean {
+    return connection?.isOpen === true && connection === this.armedConnection;
   }
 }

@@ -1,12 +1,14 @@
 import type { Socket } from 'node:net';
 import { assert, toFrameBuffers } from '@polder/core';
+import type { Cancel } from '../base/clock.ts';
 import { type Connection, type ConnectionOptions, describeUnresponsivePeer } from './connection.ts';
 import type { PeerTraffic, TransportCounters } from './counters.ts';
 import type { Hello } from './handshake.ts';
-import { FailureDetector, KEEP_ALIVE_FRAME, KEEP_ALIVE_INTERVAL_MS } from './keep-alive.ts';
+import { FailureDetector, KEEP_ALIVE_FRAME } from './keep-alive.ts';
 import { FaultyLink } from './link-faults.ts';
 import { RateLimitedLogger, type TransportLogger } from './logger.ts';
 import { Pacer, RECEIPT_FRAME } from './pacer.ts';
+import type { PeerRecord, PeerRecords } from './peer-records.ts';
 import type { PeerSockets } from './peer-sockets.ts';
 import { Tunnel, type TunnelOptions } from './tunnels/tunnel.ts';
 
@@ -51,7 +53,8 @@ export interface PeerOptions {
   /** Null if tunnels are turned off. */
   readonly tunnel: Omit<TunnelOptions, 'handshake'> | null;
   readonly onLinkChange: (isUp: boolean) => void;
-  readonly keepAliveMs?: number;
+  readonly keepAliveMs: number;
+  readonly records: PeerRecords;
 }
 
 /** The connections to and from one peer. Reconnects with exponential backoff until closed. */
@@ -65,6 +68,9 @@ export class Peer {
    * disconnects.
    */
   isConfigured: boolean;
+  readonly record: PeerRecord;
+  /** Connection on which this member receives. */
+  incomingConnection: Connection | null = null;
   readonly tunnel: Tunnel | null;
   /** When the route discovery last found the peer silent. */
   foundSilentAtMs = -Infinity;
@@ -73,9 +79,6 @@ export class Peer {
   #bytesSent = 0;
   #sendFailures = 0;
   readonly #options: PeerOptions;
-  #incomingConnection: Connection | null = null;
-  /** When dialling began, or the latest bytes arrived on an earlier incoming connection. */
-  #heardBeforeMs = 0;
   #isLinkBroken = false;
   /** The direct connection, on which this member sends unless a tunnel is open. */
   #outgoingConnection: Connection | null = null;
@@ -90,8 +93,8 @@ export class Peer {
   #shouldStayConnected = false;
   #consecutiveFailures = 0;
   #retryTimer: NodeJS.Timeout | null = null;
-  readonly #failureDetector = new FailureDetector();
-  #keepAliveTimer: NodeJS.Timeout | null = null;
+  readonly #failureDetector: FailureDetector;
+  #cancelKeepAlive: Cancel | null = null;
   /** Rate-limits the warnings that each connection attempt would repeat. */
   readonly #rateLimitedLogger: RateLimitedLogger;
 
@@ -102,7 +105,9 @@ export class Peer {
     this.inboundLink = new FaultyLink(options.random);
     this.outboundLink = new FaultyLink(options.random);
     this.#rateLimitedLogger = new RateLimitedLogger(options.logger);
-    const { connect, handshake, onLinkChange } = options;
+    const { connect, handshake, onLinkChange, records, keepAliveMs } = options;
+    this.record = records.get(options.id);
+    this.#failureDetector = new FailureDetector(() => (records.clock.nowMs() - this.record.heardAtMs) / keepAliveMs);
     this.tunnel =
       options.tunnel &&
       new Tunnel(
@@ -121,28 +126,19 @@ export class Peer {
       );
   }
 
-  /** Connection on which this member receives. */
-  get incomingConnection(): Connection | null {
-    return this.#incomingConnection;
-  }
-
-  set incomingConnection(connection: Connection | null) {
-    this.#heardBeforeMs = this.lastHeardAtMs;
-    this.#incomingConnection = connection;
-  }
-
-  get lastHeardAtMs(): number {
-    return Math.max(this.#heardBeforeMs, this.#incomingConnection?.lastReadAtMs ?? 0);
+  /** Called when bytes have arrived on the incoming connection. */
+  onHeard(): void {
+    this.record.heardAtMs = this.#options.records.clock.nowMs();
   }
 
   /** Whether the peer was found silent, and has not been heard since. */
   get isSilent(): boolean {
-    return this.foundSilentAtMs > this.lastHeardAtMs;
+    return this.foundSilentAtMs > this.record.heardAtMs;
   }
 
   /** Whether direct connections work in both directions, as far as this side knows. */
   get isNeighbour(): boolean {
-    const incoming = this.#incomingConnection;
+    const incoming = this.incomingConnection;
     return this.directAddress !== undefined && incoming?.isOpen === true && !incoming.isRelayed && !this.isSilent;
   }
 
@@ -160,7 +156,7 @@ export class Peer {
     this.#isLinkBroken = isBroken;
     if (!isBroken) return;
     this.#outgoingConnection?.close();
-    if (this.#incomingConnection?.isRelayed === false) this.#incomingConnection.close();
+    if (this.incomingConnection?.isRelayed === false) this.incomingConnection.close();
   }
 
   get #sendingConnection(): Connection | null {
@@ -215,18 +211,15 @@ export class Peer {
   startDialling(): void {
     if (this.#shouldStayConnected) return;
     this.#shouldStayConnected = true;
-    this.#heardBeforeMs = performance.now();
+    this.onHeard();
     this.tunnel?.onKeepAliveDue();
-    this.#keepAliveTimer = setInterval(
-      () => this.#sendKeepAlive(),
-      this.#options.keepAliveMs ?? KEEP_ALIVE_INTERVAL_MS,
-    );
+    this.#scheduleKeepAlive();
     this.#dial();
   }
 
   /** Called when the peer has sent a keep-alive. */
   onKeepAlive(): void {
-    if (this.incomingConnection !== null) this.#failureDetector.onKeepAlive(this.incomingConnection);
+    this.#failureDetector.armedConnection = this.incomingConnection;
   }
 
   /** Drops both connections to an unresponsive peer. Only a new connection can show whether the peer is back. */
@@ -305,7 +298,7 @@ export class Peer {
   close(): void {
     this.#shouldStayConnected = false;
     if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
-    if (this.#keepAliveTimer !== null) clearInterval(this.#keepAliveTimer);
+    this.#cancelKeepAlive?.();
     if (this.#outgoingConnection?.isOpen === true) this.#outgoingConnection.flushAndClose();
     else this.#outgoingConnection?.close();
     this.tunnel?.close();
@@ -313,7 +306,12 @@ export class Peer {
     this.outboundLink.close();
   }
 
+  #scheduleKeepAlive(): void {
+    this.#cancelKeepAlive = this.#options.records.clock.after(this.#options.keepAliveMs, () => this.#sendKeepAlive());
+  }
+
   #sendKeepAlive(): void {
+    this.#scheduleKeepAlive();
     this.tunnel?.onKeepAliveDue();
     this.writeKeepAlive();
     if (!this.#failureDetector.checkForTimeout(this.incomingConnection)) return;

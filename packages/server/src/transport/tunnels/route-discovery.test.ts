@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { MAX_HANDSHAKE_FRAME_BYTES } from '../handshake.ts';
 import type { Peer } from '../peer.ts';
+import { PeerRecords } from '../peer-records.ts';
 import { RouteDiscovery } from './route-discovery.ts';
 
 /** Encodes a request that names member 1 as silent. */
@@ -17,6 +18,7 @@ test.each([
   const peers = [2, 3].map(createPeer);
   const discovery = new RouteDiscovery({
     member: 1,
+    clock: new PeerRecords().clock,
     periodMs: 1_000,
     getConfiguredPeers: () => peers,
     findConfiguredPeer: (id) => peers.find((peer) => peer.id === id),

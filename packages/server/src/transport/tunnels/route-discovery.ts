@@ -1,4 +1,6 @@
 /** Notices silent peers, and floods the requests by which they find a route to this member (README.md, step 1). */
+import type { AwakeClock } from '../../base/awake-clock.ts';
+import type { Cancel } from '../../base/clock.ts';
 import type { Peer } from '../peer.ts';
 import { decodeRouteRequest, encodeRouteRequest, MAX_RELAYS, type RouteRequest } from './wire.ts';
 
@@ -9,6 +11,7 @@ const MAX_REMEMBERED_REQUESTS = 256;
 
 export interface RouteDiscoveryOptions {
   readonly member: number;
+  readonly clock: AwakeClock;
   readonly periodMs: number;
   readonly getConfiguredPeers: () => readonly Peer[];
   readonly findConfiguredPeer: (id: number) => Peer | undefined;
@@ -19,7 +22,7 @@ export class RouteDiscovery {
   readonly #options: RouteDiscoveryOptions;
   /** For each request that was forwarded, oldest first, the length of its shortest path. */
   readonly #forwardedLengths = new Map<number, number>();
-  #timer: NodeJS.Timeout | undefined;
+  #cancelTimer: Cancel | null = null;
   #isRunning = false;
 
   constructor(options: RouteDiscoveryOptions) {
@@ -33,7 +36,7 @@ export class RouteDiscovery {
 
   stop(): void {
     this.#isRunning = false;
-    clearTimeout(this.#timer);
+    this.#cancelTimer?.();
   }
 
   /**
@@ -41,15 +44,15 @@ export class RouteDiscovery {
    * fires in a healthy cluster.
    */
   reschedule(): void {
-    clearTimeout(this.#timer);
+    this.#cancelTimer?.();
     if (!this.#isRunning) return;
-    const { periodMs, getConfiguredPeers } = this.#options;
+    const { clock, periodMs, getConfiguredPeers } = this.#options;
     const dueTimes = getConfiguredPeers().map((peer) =>
       peer.isSilent ? peer.foundSilentAtMs + REPEAT_PERIODS * periodMs : this.#silentAtMs(peer),
     );
     if (dueTimes.length === 0) return;
-    const delayMs = Math.max(0, Math.min(...dueTimes) - performance.now());
-    this.#timer = setTimeout(() => this.#onTimer(), Math.ceil(delayMs) + 1);
+    const delayMs = Math.max(0, Math.min(...dueTimes) - clock.nowMs());
+    this.#cancelTimer = clock.after(Math.ceil(delayMs) + 1, () => this.#onTimer());
   }
 
   onKeepAlive(sender: Peer, payload: Uint8Array): void {
@@ -72,27 +75,23 @@ export class RouteDiscovery {
   }
 
   #silentAtMs(peer: Peer): number {
-    return peer.lastHeardAtMs + SILENT_AFTER_PERIODS * this.#options.periodMs;
+    return peer.record.heardAtMs + SILENT_AFTER_PERIODS * this.#options.periodMs;
   }
 
-  /** After a pause of this process, timers run before its sockets are read. An immediate runs after that (T1). */
   #onTimer(): void {
-    const firedAtMs = performance.now();
-    setImmediate(() => {
-      if (!this.#isRunning) return;
-      const { member, getConfiguredPeers, random } = this.#options;
-      const silentPeers = getConfiguredPeers().filter((peer) => this.#silentAtMs(peer) <= firedAtMs);
-      for (const peer of silentPeers) peer.foundSilentAtMs = firedAtMs;
-      this.reschedule();
-      if (silentPeers.length === 0) return;
-      const request = {
-        id: Math.floor(random() * 2 ** 32),
-        silentPeers: silentPeers.map(({ id }) => id),
-        path: [member],
-      };
-      // A silent peer may still hear this member, and then learns that its own connection may be dead.
-      this.#send(request, (peer) => peer.isNeighbour || peer.isSilent);
-    });
+    const firedAtMs = this.#options.clock.nowMs();
+    const { member, getConfiguredPeers, random } = this.#options;
+    const silentPeers = getConfiguredPeers().filter((peer) => this.#silentAtMs(peer) <= firedAtMs);
+    for (const peer of silentPeers) peer.foundSilentAtMs = firedAtMs;
+    this.reschedule();
+    if (silentPeers.length === 0) return;
+    const request = {
+      id: Math.floor(random() * 2 ** 32),
+      silentPeers: silentPeers.map(({ id }) => id),
+      path: [member],
+    };
+    // A silent peer may still hear this member, and then learns that its own connection may be dead.
+    this.#send(request, (peer) => peer.isNeighbour || peer.isSilent);
   }
 
   #send(request: RouteRequest, isRecipient: (peer: Peer) => boolean): void {

@@ -1,4 +1,5 @@
 /** The parts of tunnels that a transport has once, and their reports to the operator. README.md has the design. */
+import type { AwakeClock } from '../../base/awake-clock.ts';
 import { KEEP_ALIVE_INTERVAL_MS } from '../keep-alive.ts';
 import type { TransportLogger } from '../logger.ts';
 import type { Peer, PeerOptions } from '../peer.ts';
@@ -17,6 +18,7 @@ interface TransportContext {
   readonly peers: ReadonlyMap<number, Peer>;
   readonly sockets: PeerSockets;
   readonly logger: TransportLogger;
+  readonly clock: AwakeClock;
   readonly random: () => number;
   readonly keepAliveMs: number | undefined;
 }
@@ -41,6 +43,7 @@ export class Tunnels {
       getConfiguredPeers,
       findConfiguredPeer,
       random,
+      clock: context.clock,
     });
     this.relay = new Relay({ cluster, member, sockets, findConfiguredPeer });
   }
