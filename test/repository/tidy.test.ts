@@ -48,6 +48,15 @@ describe('the source tree', () => {
  */
 const LAYERS = {
   core: [['verification'], ['driver', 'registers'], ['log', 'kv'], ['clocks', 'consensus'], ['world'], ['base']],
+  client: [
+    ['balancer', 'browser', 'express-session', 'partitions', 'queue-page'],
+    ['connect', 'migration'],
+    ['queue', 'registers'],
+    ['recipes', 'transport'],
+    ['telemetry'],
+    ['store', 'grpc'],
+    ['support'],
+  ],
   server: [
     ['sqlite'],
     ['embed'],
@@ -79,7 +88,7 @@ describe.each(Object.entries(LAYERS))('the folders of %s', (name, layers) => {
     const [, table = ''] = readRepoFile('docs/internals/architecture.md').split(
       `\`packages/${name}/src\`, highest row first:`,
     );
-    const documentedRows = [...(table.split('\n\n')[1] ?? '').matchAll(/^\| (\d) \| `(\w+)` \|/gm)];
+    const documentedRows = [...(table.split('\n\n')[1] ?? '').matchAll(/^\| (\d) \| `([\w-]+)` \|/gm)];
     expect(documentedRows.map(([, row, folder]) => `${row} ${folder}`)).toEqual(
       layers.flatMap((row, index) => row.map((folder) => `${index + 1} ${folder}`)),
     );

@@ -1,5 +1,8 @@
-export type * from './registers/types.ts';
+export { connect } from './connect/connect.ts';
+export { inProcess } from './connect/in-process.ts';
+export type { EmbeddedMember } from './store/embedded-member.ts';
 export { type Condition, del, get, key, type Operation, put } from './store/operations.ts';
+export type * from './store/register-types.ts';
 export type * from './store/types.ts';
 export type {
   /** @deprecated Use `AttemptResult`. */
@@ -8,7 +11,4 @@ export type {
   LockHandle as Held,
 } from './store/types.ts';
 export { ClientError, type ErrorCode, type Outcome } from './support/error.ts';
-export { connect } from './transport/grpc/connect.ts';
-export type { EmbeddedMember } from './transport/in-process/embedded-member.ts';
-export { inProcess } from './transport/in-process/in-process.ts';
 export type { Certificates, ConnectionEvent, ConnectOptions, User } from './transport/remote/connect-options.ts';

@@ -1,4 +1,4 @@
-import { type BrowserRecipe, withBrowserRecipes } from '../recipes/index.ts';
+import { type BrowserRecipe, withBrowserRecipes } from '../connect/with-recipes.ts';
 import { type Transport, TransportStore } from '../store/basic-store.ts';
 import type { KeyRange } from '../store/keyspace.ts';
 import type { BasicStore, Change, Store } from '../store/types.ts';

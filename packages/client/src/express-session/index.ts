@@ -3,7 +3,7 @@
 import expressSession, { type SessionData, type Store } from 'express-session';
 import { callListenerSafely } from '../recipes/shared/user-callbacks.ts';
 import { isTransient } from '../registers/call.ts';
-import type { Registers } from '../registers/types.ts';
+import type { Registers } from '../store/register-types.ts';
 import type { Duration } from '../store/types.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { argumentTypeError, ClientError, misuseError } from '../support/error.ts';

@@ -8,7 +8,7 @@
  *
  * A register's `ttl` only frees memory. The session's deadlines are in the values, by the clocks of the web processes.
  */
-import type { RegisterEntry } from '../registers/types.ts';
+import type { RegisterEntry } from '../store/register-types.ts';
 
 export interface Save {
   /** Rises with each save. It is about the time of the save. */

@@ -1,5 +1,5 @@
 /** Reads and writes sessions in the registers. docs/guides/sessions.md has the promises, and layout.ts the keys. */
-import type { RegisterResult, RegisterSession, Registers } from '../registers/types.ts';
+import type { RegisterResult, RegisterSession, Registers } from '../store/register-types.ts';
 import type { Duration } from '../store/types.ts';
 import { groupSessions, type Save, StoredSession, sessionPrefix, type Touch } from './layout.ts';
 

@@ -1,6 +1,6 @@
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { withRecipes } from '../recipes/index.ts';
+import { withRecipes } from '../connect/with-recipes.ts';
 import type { Change, Store } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';

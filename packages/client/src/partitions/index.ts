@@ -1,6 +1,6 @@
 /** Shards keys across several clusters. */
 
-import { createRoutedRecipes } from '../recipes/index.ts';
+import { createRoutedRecipes } from '../connect/with-recipes.ts';
 import type { Store } from '../store/types.ts';
 import { misuseError } from '../support/error.ts';
 import { PartitionedStore } from './partitioned-store.ts';

@@ -1,4 +1,4 @@
-import type { RoutedRecipe } from '../recipes/index.ts';
+import type { RoutedRecipe } from '../connect/with-recipes.ts';
 import { type Condition, type KeySpan, keyBytes, type Operation, type Step, spanOf } from '../store/operations.ts';
 import { spanContains } from '../store/transact.ts';
 import type {

@@ -1,6 +1,6 @@
 /** Tests that repartitioning loses no write to a key that is being moved. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { withRecipes } from '../recipes/index.ts';
+import { withRecipes } from '../connect/with-recipes.ts';
 import type { Store } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';

@@ -1,6 +1,6 @@
 import { failureOf } from '@polder/test-support/failure';
 import { expect, onTestFinished, test } from 'vitest';
-import { withRecipes } from '../recipes/index.ts';
+import { withRecipes } from '../connect/with-recipes.ts';
 import { ClientError } from '../support/error.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';

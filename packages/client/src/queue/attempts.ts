@@ -7,9 +7,9 @@
 import { toJson } from '../recipes/shared/arguments.ts';
 import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
 import { errorDetails, errorText } from '../recipes/shared/error-text.ts';
-import { findObserver } from '../recipes/shared/simulator.ts';
 import { callListenerSafely, TrackedSignal, warnCallbackFailed } from '../recipes/shared/user-callbacks.ts';
 import { allOf, type Condition, createdAt, del, key, put } from '../store/operations.ts';
+import { findObserver } from '../store/simulator.ts';
 import type { AttemptResult, Job, WorkOptions } from '../store/types.ts';
 import { type BackoffPolicy, backoffDelayMs } from '../support/backoff.ts';
 import { checkedSignal } from '../support/checked-signal.ts';

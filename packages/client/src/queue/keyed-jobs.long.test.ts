@@ -1,6 +1,6 @@
 /** Tests jobs that are added with a `key`. Jobs with the same key form a group, and run in order. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { withRecipes } from '../recipes/index.ts';
+import { withRecipes } from '../connect/with-recipes.ts';
 import type { BasicStore, Store } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';

@@ -1,6 +1,6 @@
 import { checkName } from '../recipes/shared/arguments.ts';
 import { asLongRunning, type RecipeContext } from '../recipes/shared/context.ts';
-import { findObserver } from '../recipes/shared/simulator.ts';
+import { findObserver } from '../store/simulator.ts';
 import type {
   AddOptions,
   Queue,

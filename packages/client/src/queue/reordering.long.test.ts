@@ -3,7 +3,7 @@
  * backlog.
  */
 import { expect, onTestFinished, test } from 'vitest';
-import { withRecipes } from '../recipes/index.ts';
+import { withRecipes } from '../connect/with-recipes.ts';
 import type { BasicStore } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';

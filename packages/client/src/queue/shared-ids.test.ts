@@ -1,6 +1,6 @@
 /** Tests jobs that share an id, which can happen after `add` is called with the option `replace`. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { withRecipes } from '../recipes/index.ts';
+import { withRecipes } from '../connect/with-recipes.ts';
 import type { Queue } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';

@@ -1,4 +1,5 @@
 import { put } from '../store/operations.ts';
+import { findObserver } from '../store/simulator.ts';
 import type { BreakerVote, BreakerVotes } from '../store/types.ts';
 import { Moment } from '../support/clock.ts';
 import { withDeadline } from '../support/deadline.ts';
@@ -7,7 +8,6 @@ import { checkFunction } from '../support/options.ts';
 import { type RecipeContext, retryUntilAnswered } from './shared/context.ts';
 import { grantLease } from './shared/leases.ts';
 import { listAndWatch, type RangeState } from './shared/list-and-watch.ts';
-import { findObserver } from './shared/simulator.ts';
 
 const CAST_TIMEOUT_MS = 5_000;
 const USAGE = "votes.cast('payments', { observer: 'web-1', sequence: 1, forMs: 5000 })";

@@ -1,9 +1,9 @@
 import { isTargetFailure } from '@polder/resilience';
 import { expect, test } from 'vitest';
+import { withRecipes } from '../connect/with-recipes.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
-import { withRecipes } from './index.ts';
 
 test('a timeout while waiting for a lock or a permit does not count as a failure of the store', async ({
   onTestFinished,

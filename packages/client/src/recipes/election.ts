@@ -1,4 +1,5 @@
 import { bytes } from '../store/operations.ts';
+import { findObserver } from '../store/simulator.ts';
 import type { LockHandle, Store } from '../store/types.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { LinkedController } from '../support/linked-controller.ts';
@@ -8,7 +9,6 @@ import { checkName } from './shared/arguments.ts';
 import { asLongRunning, type RecipeContext, trackPendingWork } from './shared/context.ts';
 import { DEFAULT_TTL_MS } from './shared/leases.ts';
 import { type RangeState } from './shared/list-and-watch.ts';
-import { findObserver } from './shared/simulator.ts';
 import { type AcquireOptions, acquire, isDirectChild, type Ownership } from './shared/waiter.ts';
 
 type Work = (term: LockHandle) => unknown;

@@ -1,11 +1,11 @@
 /** Tests fencing. A write must have no effect if it is based on a stale read, or if its process has lost its claim. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { withRecipes } from '../connect/with-recipes.ts';
 import { type Condition, put } from '../store/operations.ts';
 import type { Store } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
-import { withRecipes } from './index.ts';
 
 type Request = Parameters<VirtualProcess['propose']>[0];
 

@@ -1,10 +1,10 @@
 /** Tests that long-running recipes (elections, schedules, queues and so on) survive every transient server error. */
 import { afterEach, expect, test } from 'vitest';
+import { withRecipes } from '../connect/with-recipes.ts';
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
 import { VirtualConnection } from '../testing/hunt/connection.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
-import { withRecipes } from './index.ts';
 
 const MINUTE = 60_000;
 const DATA_LOSS = 15;

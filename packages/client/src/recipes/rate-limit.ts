@@ -1,3 +1,4 @@
+import { findObserver } from '../store/simulator.ts';
 import type { RateLimit, RequestOptions, Store } from '../store/types.ts';
 import { unlessAborted, withDeadline } from '../support/deadline.ts';
 import { toMilliseconds } from '../support/duration.ts';
@@ -8,7 +9,6 @@ import type { PermitReserver, Reservation } from './permit-reserver.ts';
 import { checkName } from './shared/arguments.ts';
 import { type RecipeContext } from './shared/context.ts';
 import { revokeInBackground } from './shared/leases.ts';
-import { findObserver } from './shared/simulator.ts';
 
 /**
  * A sliding-window rate limit across processes. Permits in use are stored in keys whose leases last for the window, so

@@ -1,4 +1,5 @@
 import { key, put } from '../store/operations.ts';
+import { findObserver } from '../store/simulator.ts';
 import type { Entry, GetResult, Lease, Registration, Store } from '../store/types.ts';
 import { abortError, unlessAborted, withDeadline } from '../support/deadline.ts';
 import { toMilliseconds } from '../support/duration.ts';
@@ -9,7 +10,6 @@ import { checkName, toJson } from './shared/arguments.ts';
 import { asLongRunning, type RecipeContext, retryUntilAnswered, trackPendingWork } from './shared/context.ts';
 import { closeLease, DEFAULT_TTL_MS, grantLease } from './shared/leases.ts';
 import { listAndWatch, type RangeState, singleKeySpan, waitForDeletion } from './shared/list-and-watch.ts';
-import { findObserver } from './shared/simulator.ts';
 import { WakeUpSignal } from './shared/wake-up-signal.ts';
 
 /** A restarted process waits for its old registration to expire. By default, it waits up to `ttl + EXPIRY_GRACE_MS`. */

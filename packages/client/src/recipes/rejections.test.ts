@@ -2,13 +2,13 @@
 
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { withRecipes } from '../connect/with-recipes.ts';
 import { key } from '../store/operations.ts';
 import type { BasicStore, BreakerVote, Store } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
-import { withRecipes } from './index.ts';
 
 let clock: VirtualClock;
 let server: VirtualServer;

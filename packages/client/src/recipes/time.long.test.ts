@@ -2,11 +2,11 @@
 
 import { hasNoJob } from '@polder/test-support/contracts/queue-contract';
 import { afterEach, expect, test } from 'vitest';
+import { withRecipes } from '../connect/with-recipes.ts';
 import type { Store } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
-import { withRecipes } from './index.ts';
 
 const SECOND = 1_000;
 const HOUR = 3_600 * SECOND;

@@ -1,6 +1,7 @@
 /** `store.registers`. Its implementation is loaded on first use, so programs that use only the key-value store start sooner. */
+
+import type { Registers } from '../store/register-types.ts';
 import type { RegisterOperations, Session } from './operations.ts';
-import type { Registers } from './types.ts';
 
 type Loader = () => Promise<RegisterOperations>;
 

@@ -1,6 +1,6 @@
 import type { Clock } from '../support/clock.ts';
-import type { Endpoint } from '../transport/grpc/endpoints.ts';
-import type { MemberConnection } from '../transport/grpc/member-connection.ts';
+import type { Endpoint } from '../transport/http2/endpoints.ts';
+import type { MemberConnection } from '../transport/http2/member-connection.ts';
 
 export const SERVICE = '/polder.registers.v1.Registers';
 

@@ -7,9 +7,9 @@ import type { GrpcClient } from '../grpc/client.ts';
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
 import type { Clock } from '../support/clock.ts';
 import { ClientError, misuseError } from '../support/error.ts';
-import type { Endpoint } from '../transport/grpc/endpoints.ts';
-import { type FailoverOptions, toConnectError } from '../transport/grpc/failover.ts';
-import { MemberConnection } from '../transport/grpc/member-connection.ts';
+import type { Endpoint } from '../transport/http2/endpoints.ts';
+import { type FailoverOptions, toConnectError } from '../transport/http2/failover.ts';
+import { MemberConnection } from '../transport/http2/member-connection.ts';
 import { type CallEnvironment, type MemberSource, SERVICE } from './member-source.ts';
 
 const DIAL_STAGGER_MS = 250;

@@ -2,6 +2,15 @@
 import * as wire from '../generated/polder/registers/v1/registers.ts';
 import { DecodedValue } from '../store/entry.ts';
 import { bytes } from '../store/operations.ts';
+import type {
+  ConsistencyLevel,
+  RegisterEntry,
+  RegisterListOptions,
+  RegisterReadOptions,
+  RegisterResult,
+  Registers,
+  RegisterWriteOptions,
+} from '../store/register-types.ts';
 import type { Bytes, RequestOptions } from '../store/types.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { argumentTypeError, ClientError, misuseError } from '../support/error.ts';
@@ -11,15 +20,6 @@ import { type CallPlan, isTransient, RegisterCall, toCallTimeoutMs } from './cal
 import type { CallEnvironment, MemberSource } from './member-source.ts';
 import { fetchStatus } from './status.ts';
 import { mergeTokens } from './token.ts';
-import type {
-  ConsistencyLevel,
-  RegisterEntry,
-  RegisterListOptions,
-  RegisterReadOptions,
-  RegisterResult,
-  Registers,
-  RegisterWriteOptions,
-} from './types.ts';
 
 /** The levels by their numbers on the wire. */
 const LEVELS = [undefined, 'weak', 'eventual', 'causal', 'strong'] as const;

@@ -1,6 +1,6 @@
 import { StatusResponse } from '../generated/polder/registers/v1/registers.ts';
+import type { RegisterMemberStatus } from '../store/register-types.ts';
 import type { RegisterCall } from './call.ts';
-import type { RegisterMemberStatus } from './types.ts';
 
 export async function fetchStatus(call: RegisterCall): Promise<RegisterMemberStatus> {
   const plan = { method: 'Status', type: 'read', attemptShare: 1, prefersMajority: false, mayDegrade: false } as const;

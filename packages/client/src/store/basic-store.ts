@@ -2,7 +2,7 @@
 import { yieldToEventLoop } from '../support/clock.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
-import type { MemberOperation } from '../transport/in-process/embedded-member.ts';
+import type { MemberOperation } from './embedded-member.ts';
 import { toEntry, type WireEntry } from './entry.ts';
 import { type KeyRange, Keyspace } from './keyspace.ts';
 import {

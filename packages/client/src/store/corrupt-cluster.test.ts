@@ -1,7 +1,7 @@
 import { closeMembers, startCluster } from '@polder/test-support/in-process-cluster';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
-import { connect } from '../transport/grpc/connect.ts';
-import { inProcess } from '../transport/in-process/in-process.ts';
+import { connect } from '../connect/connect.ts';
+import { inProcess } from '../connect/in-process.ts';
 
 afterEach(closeMembers);
 

@@ -3,9 +3,8 @@
  * changed. Conflicts are retried with backoff. This needs only the primitives of a `BasicStore`.
  */
 
-import { type RecipeContext } from '../recipes/shared/context.ts';
 import { Backoff, type BackoffPolicy } from '../support/backoff.ts';
-import { Moment } from '../support/clock.ts';
+import { type Clock, Moment } from '../support/clock.ts';
 import { abortError } from '../support/deadline.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { argumentTypeError, ClientError, misuseError } from '../support/error.ts';
@@ -29,7 +28,7 @@ const TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 5, maxMs: 500 };
 
 export async function transact<T>(
-  { store, clock }: RecipeContext,
+  { store, clock }: { readonly store: BasicStore; readonly clock: Clock },
   markers: Pick<CommitMarkers, 'commit'>,
   work: (t: Transaction) => Promise<T>,
   options: Parameters<Store['transact']>[1] = {},

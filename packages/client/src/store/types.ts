@@ -2,6 +2,7 @@
  * The public types of a store (a Polder or etcd cluster) and of its recipes: locks, elections, queues and other
  * higher-level features.
  */
+import type { Duration } from '../support/duration.ts';
 import type { Condition, Operation } from './operations.ts';
 
 export type Bytes = string | Uint8Array;
@@ -9,8 +10,7 @@ export type Bytes = string | Uint8Array;
 /** A range of keys: those that start with `prefix`, or those from `from` (inclusive) to `to` (exclusive). */
 export type Span = { readonly prefix: Bytes } | { readonly from: Bytes; readonly to?: Bytes | undefined };
 
-/** '5s', '200ms', or milliseconds. */
-export type Duration = number | string;
+export type { Duration };
 
 export interface RequestOptions {
   /** Ends the wait with `Aborted`. A write that was already sent may still take effect. */
@@ -810,7 +810,7 @@ export type MemberStatus =
 /** A store that is connected to a cluster over the network. */
 export interface RemoteStore extends Store {
   /** The leaderless store, with a consistency level for each request. Only Polder has it. */
-  readonly registers: import('../registers/types.ts').Registers;
+  readonly registers: import('./register-types.ts').Registers;
   /**
    * Lists the cluster's members, including learners.
    *

@@ -1,6 +1,8 @@
 import { parseDuration } from '@polder/resilience/duration';
-import type { Duration } from '../store/types.ts';
 import { describeType, misuseError } from './error.ts';
+
+/** '5s', '200ms', or milliseconds. */
+export type Duration = number | string;
 
 /** The longest delay that a timer supports, 24 days. A timer with a longer delay would fire immediately. */
 export const MAX_TIMER_MS = 2 ** 31 - 1;

@@ -3,9 +3,9 @@ import { failureOf } from '@polder/test-support/failure';
 import { expect, it } from 'vitest';
 import { balancer } from '../balancer/index.ts';
 import { connect as connectPage } from '../browser/connect.ts';
+import { connect } from '../connect/connect.ts';
 import { EtcdClient } from '../etcd.ts';
 import { PolderMember } from '../polder.ts';
-import { connect } from '../transport/grpc/connect.ts';
 
 const SECRET = 'pass/word#1';
 

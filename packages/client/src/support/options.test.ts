@@ -1,7 +1,7 @@
 import { startMember } from '@polder/server';
 import { afterAll, expect, it, vi } from 'vitest';
 import { balancer } from '../balancer/index.ts';
-import { inProcess } from '../transport/in-process/in-process.ts';
+import { inProcess } from '../connect/in-process.ts';
 
 const member = await startMember({ logLevel: 'error' });
 const store = inProcess(member);

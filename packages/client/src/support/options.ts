@@ -1,7 +1,6 @@
 /** Validates options at run time, for callers that are not type-checked. */
 
-import type { Duration } from '../store/types.ts';
-import { toMilliseconds } from './duration.ts';
+import { type Duration, toMilliseconds } from './duration.ts';
 import { argumentTypeError, describeType, misuseError } from './error.ts';
 
 type Validator = (value: unknown, name: string) => void;

@@ -4,7 +4,7 @@ import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics';
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import { startMember } from '@polder/server';
 import { afterEach, expect, test } from 'vitest';
-import { inProcess } from '../transport/in-process/in-process.ts';
+import { inProcess } from '../connect/in-process.ts';
 
 afterEach(() => {
   trace.disable();

@@ -4,7 +4,7 @@ import { W3CTraceContextPropagator } from '@opentelemetry/core';
 import { InMemorySpanExporter, type ReadableSpan, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import { startMember } from '@polder/server';
 import { afterEach, expect, test, vi } from 'vitest';
-import { connect } from '../transport/grpc/connect.ts';
+import { connect } from '../connect/connect.ts';
 
 afterEach(() => {
   vi.unstubAllEnvs();

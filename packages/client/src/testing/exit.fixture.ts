@@ -2,7 +2,7 @@
  * A program that connects and never closes its client. Usage: `ADDRESS [waits]`. With the argument `waits`, the program
  * also waits for a watch event.
  */
-import { connect } from '../transport/grpc/connect.ts';
+import { connect } from '../connect/connect.ts';
 
 const [address = '', mode = ''] = process.argv.slice(2);
 const store = await connect([address], { timeout: '60s' });

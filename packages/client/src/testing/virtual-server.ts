@@ -12,14 +12,9 @@ import {
   Watches,
 } from '@polder/core/kv';
 import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
+import type { EmbeddedMember, MemberEvent, MemberRequest, MemberResult } from '../store/embedded-member.ts';
 import { bytes } from '../store/operations.ts';
 import type { Clock } from '../support/clock.ts';
-import type {
-  EmbeddedMember,
-  MemberEvent,
-  MemberRequest,
-  MemberResult,
-} from '../transport/in-process/embedded-member.ts';
 import type { TimerClock } from './virtual-clock.ts';
 
 export class VirtualServer {

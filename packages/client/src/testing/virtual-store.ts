@@ -1,5 +1,5 @@
 import { onTestFinished, vi } from 'vitest';
-import { withRecipes } from '../recipes/index.ts';
+import { withRecipes } from '../connect/with-recipes.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { VirtualClock } from './virtual-clock.ts';
 import { VirtualServer } from './virtual-server.ts';

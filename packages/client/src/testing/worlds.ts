@@ -1,9 +1,9 @@
 import { startMember } from '@polder/server';
 import type { TestEnvironment } from '@polder/test-support/contracts/world';
 import type { ProxiedServer } from '@polder/test-support/proxied-server';
-import { withRecipes } from '../recipes/index.ts';
+import { connectBasicStore } from '../connect/connect.ts';
+import { withRecipes } from '../connect/with-recipes.ts';
 import { type Clock, systemClock } from '../support/clock.ts';
-import { connectBasicStore } from '../transport/grpc/connect.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { VirtualClock } from './virtual-clock.ts';
 import { VirtualServer } from './virtual-server.ts';

@@ -1,5 +1,5 @@
 /**
- * The simulator's side of `recipes/shared/simulator.ts` in `@polder/client`. It lets stories tell what locks, queues
+ * The simulator's side of `store/simulator.ts` in `@polder/client`. It lets stories tell what locks, queues
  * and other recipes do, and lets a test body's `pause` hit the holder of a lease.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';

@@ -1,6 +1,6 @@
 import { readExpected } from '@polder/test-support/release-archives';
 import { afterEach, expect, test } from 'vitest';
-import { withRecipes } from '../../recipes/index.ts';
+import { withRecipes } from '../../connect/with-recipes.ts';
 import { bytes } from '../../store/operations.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { withRecipes } from '../../recipes/index.ts';
+import { withRecipes } from '../../connect/with-recipes.ts';
 import type { Store } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';

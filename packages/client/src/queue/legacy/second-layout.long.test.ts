@@ -4,7 +4,7 @@
  */
 import { readExpected } from '@polder/test-support/release-archives';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { withRecipes } from '../../recipes/index.ts';
+import { withRecipes } from '../../connect/with-recipes.ts';
 import type { Job, Queue, Store } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';

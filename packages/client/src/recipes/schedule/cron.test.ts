@@ -1,9 +1,9 @@
 import { afterEach, expect, test } from 'vitest';
+import { withRecipes } from '../../connect/with-recipes.ts';
 import type { ScheduledRun, ScheduleTimes } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
-import { withRecipes } from '../index.ts';
 
 const HOUR = 3_600_000;
 let clock = new VirtualClock();

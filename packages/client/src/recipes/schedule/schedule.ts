@@ -1,4 +1,5 @@
 import { get, key, type Operation, put } from '../../store/operations.ts';
+import { findObserver } from '../../store/simulator.ts';
 import type { ScheduledRun, Store } from '../../store/types.ts';
 import { backoffDelayMs } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
@@ -11,7 +12,6 @@ import { checkName } from '../shared/arguments.ts';
 import { asLongRunning, type RecipeContext, retryUntilAnswered } from '../shared/context.ts';
 import { errorText } from '../shared/error-text.ts';
 import { DEFAULT_TTL_MS } from '../shared/leases.ts';
-import { findObserver } from '../shared/simulator.ts';
 import { callListenerSafely, TrackedSignal } from '../shared/user-callbacks.ts';
 import { type Ownership } from '../shared/waiter.ts';
 

@@ -1,8 +1,8 @@
 import { type Condition, createdAt } from '../../store/operations.ts';
+import { findObserver } from '../../store/simulator.ts';
 import type { Lease } from '../../store/types.ts';
 import { checkedSignal } from '../../support/checked-signal.ts';
 import { ClientError } from '../../support/error.ts';
-import { findObserver } from './simulator.ts';
 
 /** A key, attached to a lease, that gives its owner an exclusive right: a lock, leadership, or a worker's claims. */
 export class HeldKey {

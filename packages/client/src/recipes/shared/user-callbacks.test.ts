@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { withRecipes } from '../../connect/with-recipes.ts';
 import type { Store } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
-import { withRecipes } from '../index.ts';
 
 const MINUTE = 60_000;
 

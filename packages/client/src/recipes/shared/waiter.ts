@@ -5,6 +5,7 @@
  */
 
 import { get, key, put } from '../../store/operations.ts';
+import { findObserver } from '../../store/simulator.ts';
 import type { Change, Entry, Lease, LockHandle, RangeResult } from '../../store/types.ts';
 import { abortError } from '../../support/deadline.ts';
 import { ClientError, misuseError } from '../../support/error.ts';
@@ -13,7 +14,6 @@ import { type RecipeContext, retryUntilAnswered, trackPendingWork } from './cont
 import { HeldKey } from './held-key.ts';
 import { closeLease, grantLease, revokeInBackground } from './leases.ts';
 import { listAndWatch, type RangeState, singleKeySpan, waitForChange, waitForDeletion } from './list-and-watch.ts';
-import { findObserver } from './simulator.ts';
 
 export interface AcquireOptions {
   /** What is acquired, as the simulator's stories name it. */

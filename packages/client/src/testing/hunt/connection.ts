@@ -16,12 +16,12 @@ import {
 import { type Event, Event_EventType as EventType } from '../../generated/mvccpb/kv.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { TransportStore } from '../../store/basic-store.ts';
+import type { MemberEvent, MemberRequest, MemberResult } from '../../store/embedded-member.ts';
 import type { BasicStore } from '../../store/types.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
-import type { Failover } from '../../transport/grpc/failover.ts';
-import { GrpcTransport } from '../../transport/grpc/grpc-transport.ts';
-import type { MemberCallOptions, MemberConnection } from '../../transport/grpc/member-connection.ts';
-import type { MemberEvent, MemberRequest, MemberResult } from '../../transport/in-process/embedded-member.ts';
+import type { Failover } from '../../transport/http2/failover.ts';
+import { GrpcTransport } from '../../transport/http2/grpc-transport.ts';
+import type { MemberCallOptions, MemberConnection } from '../../transport/http2/member-connection.ts';
 import type { VirtualProcess } from '../virtual-server.ts';
 import { createHeader, decodeRequest, encodeResponse, keyValueToWire } from './wire.ts';
 

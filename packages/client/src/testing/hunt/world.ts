@@ -1,6 +1,6 @@
 /** Client processes that share one server in virtual time, with faults injected until the fault phase ends. */
 
-import { withRecipes } from '../../recipes/index.ts';
+import { withRecipes } from '../../connect/with-recipes.ts';
 import type { BasicStore, Change, Store } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
 import { type Fault, type VirtualProcess, VirtualServer } from '../virtual-server.ts';

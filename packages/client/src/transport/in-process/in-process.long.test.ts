@@ -1,9 +1,9 @@
 import { failureOf } from '@polder/test-support/failure';
 import { closeMembers, startCluster, startTrackedMember } from '@polder/test-support/in-process-cluster';
 import { afterEach, describe, expect, test } from 'vitest';
+import { inProcess } from '../../connect/in-process.ts';
 import { get, key, put } from '../../store/operations.ts';
 import type { Change, Store } from '../../store/types.ts';
-import { inProcess } from './in-process.ts';
 
 afterEach(closeMembers);
 

@@ -1,9 +1,5 @@
 /** A store that calls a member in the same process directly, without a server or a port. */
 
-import { requestLease } from '../../lease.ts';
-import { withRecipes } from '../../recipes/index.ts';
-import { createRegisters } from '../../registers/index.ts';
-import type { Registers } from '../../registers/types.ts';
 import {
   isRead,
   type LeaseOptions,
@@ -13,15 +9,6 @@ import {
   type Transport,
   TransportStore,
 } from '../../store/basic-store.ts';
-import { toChange } from '../../store/entry.ts';
-import type { KeyRange } from '../../store/keyspace.ts';
-import type { BasicStore, Change, Lease, RequestOptions, Store } from '../../store/types.ts';
-import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
-import { type Clock, Moment, systemClock } from '../../support/clock.ts';
-import { toMilliseconds } from '../../support/duration.ts';
-import { argumentTypeError, ClientError, type ErrorCode, type Outcome, storeClosedError } from '../../support/error.ts';
-import { LinkedController } from '../../support/linked-controller.ts';
-import { checkOptions } from '../../support/options.ts';
 import type {
   EmbeddedMember,
   MemberComparison,
@@ -31,7 +18,16 @@ import type {
   MemberResponse,
   MemberResult,
   MemberTxn,
-} from './embedded-member.ts';
+} from '../../store/embedded-member.ts';
+import { toChange } from '../../store/entry.ts';
+import type { KeyRange } from '../../store/keyspace.ts';
+import { requestLease } from '../../store/lease.ts';
+import type { BasicStore, Change, Lease, RequestOptions } from '../../store/types.ts';
+import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
+import { type Clock, Moment, systemClock } from '../../support/clock.ts';
+import { toMilliseconds } from '../../support/duration.ts';
+import { ClientError, type ErrorCode, type Outcome, storeClosedError } from '../../support/error.ts';
+import { LinkedController } from '../../support/linked-controller.ts';
 
 const TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 25, maxMs: 100 };
@@ -40,28 +36,6 @@ export interface EmbeddedStoreOptions {
   /** A namespace: it is prepended to every key that is sent, and stripped from every key that is returned. */
   readonly prefix?: string | undefined;
   readonly clock?: Clock | undefined;
-}
-
-/**
- * Returns the store of an in-process member. Closing the store does not close the member, which may have other users.
- *
- * @param member The result of `startMember` from `@polder/server`.
- * @param options The key prefix, which applies to the store and to its registers.
- */
-export function inProcess(
-  member: EmbeddedMember,
-  options: Pick<EmbeddedStoreOptions, 'prefix'> = {},
-): Store & { readonly registers: Registers } {
-  if (typeof member?.keepAlive !== 'function')
-    throw argumentTypeError('The first argument of inProcess', member, 'a member', 'inProcess(await startMember())');
-  checkOptions('inProcess', options, ['prefix']);
-  const transport = new MemberTransport(member, systemClock);
-  const environment = { clock: systemClock, closeSignal: transport.closeSignal };
-  const { registers } = createRegisters(async () => {
-    const { createOperations } = await import('./registers.ts');
-    return createOperations(member, environment, options.prefix ?? '');
-  });
-  return { ...withRecipes(new TransportStore(transport, options.prefix)), registers };
 }
 
 /** Like `inProcess`, but without the recipes (locks, elections, queues and so on). Tests can inject a clock. */
@@ -78,7 +52,7 @@ interface CallLimits {
 }
 
 /** A transport that calls the member's methods directly. */
-class MemberTransport implements Transport {
+export class MemberTransport implements Transport {
   readonly #member: EmbeddedMember;
   readonly #clock: Clock;
   readonly #closeController = new AbortController();

@@ -3,7 +3,7 @@
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { type SocketAddress, toSocketAddress } from '../../support/socket-address.ts';
-import type { MemberCallOptions } from '../grpc/member-connection.ts';
+import type { MemberCallOptions } from '../http2/member-connection.ts';
 import type { User } from '../remote/connect-options.ts';
 import type { Connection } from '../remote/connections.ts';
 import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';

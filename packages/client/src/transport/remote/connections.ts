@@ -1,6 +1,6 @@
 /** The interface through which requests and watches reach members, over gRPC or JSON. */
 import type { ClientError } from '../../support/error.ts';
-import type { MemberCallOptions } from '../grpc/member-connection.ts';
+import type { MemberCallOptions } from '../http2/member-connection.ts';
 
 export interface Connection {
   /** The member's address, if it has one, for tracing. */

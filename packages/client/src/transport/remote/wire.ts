@@ -27,8 +27,8 @@ import {
   decodeWatchResponse,
 } from '../../grpc/fast-decoders.ts';
 import type { StoreComparison, StoreRequest, StoreResponse } from '../../store/basic-store.ts';
+import type { MemberOperation } from '../../store/embedded-member.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
-import type { MemberOperation } from '../in-process/embedded-member.ts';
 
 interface Codec<Request, Response> {
   readonly encode: (request: Request) => Uint8Array;

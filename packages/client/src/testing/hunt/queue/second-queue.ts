@@ -1,5 +1,5 @@
 /** A second queue in each worker's process. Its sound jobs must survive a poison job of the first queue (Q10). */
-import { withRecipes } from '../../../recipes/index.ts';
+import { withRecipes } from '../../../connect/with-recipes.ts';
 import { embeddedStore } from '../../../transport/in-process/in-process.ts';
 import type { Model, ModelWorker } from './model.ts';
 import type { Simulation } from './simulation.ts';

@@ -2,9 +2,9 @@
  * Tests permanent failures. They end a connection attempt or a watch immediately, because failing over would not help.
  */
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { connect } from '../../connect/connect.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { ScriptedServer } from '../../testing/scripted-server.ts';
-import { connect } from './connect.ts';
 
 const LONG_TIMEOUT = { timeout: '200s' };
 

@@ -1,15 +1,15 @@
-import { withRecipes } from '../../recipes/index.ts';
-import { createRegisters } from '../../registers/index.ts';
-import { TransportStore } from '../../store/basic-store.ts';
-import type { BasicStore, RemoteStore, RequestOptions } from '../../store/types.ts';
-import { type Clock, systemClock } from '../../support/clock.ts';
-import { checkOptions, requireType } from '../../support/options.ts';
-import type { ConnectOptions } from '../remote/connect-options.ts';
-import { waitForFirstConnection } from '../remote/first-connection.ts';
-import { checkSchemes, Endpoints } from './endpoints.ts';
-import { Failover } from './failover.ts';
-import { GrpcTransport } from './grpc-transport.ts';
-import { fetchMemberStatuses, listMembers } from './members.ts';
+import { createRegisters } from '../registers/index.ts';
+import { TransportStore } from '../store/basic-store.ts';
+import type { BasicStore, RemoteStore, RequestOptions } from '../store/types.ts';
+import { type Clock, systemClock } from '../support/clock.ts';
+import { checkOptions, requireType } from '../support/options.ts';
+import { checkSchemes, Endpoints } from '../transport/http2/endpoints.ts';
+import { Failover } from '../transport/http2/failover.ts';
+import { GrpcTransport } from '../transport/http2/grpc-transport.ts';
+import { fetchMemberStatuses, listMembers } from '../transport/http2/members.ts';
+import type { ConnectOptions } from '../transport/remote/connect-options.ts';
+import { waitForFirstConnection } from '../transport/remote/first-connection.ts';
+import { withRecipes } from './with-recipes.ts';
 
 /**
  * Connects to a Polder or etcd (3.4 or newer) cluster. Resolves once a member responds and reports a leader.
@@ -38,7 +38,7 @@ export async function connectBasicStore(
   const random = (): number => clock.random();
   const failoverOptions = { endpoints: new Endpoints(endpoints, tls !== undefined, random), clock, tls, user };
   checkSchemes(failoverOptions.endpoints, tls !== undefined);
-  const batcherClass = batch ? (await import('./batcher.ts')).Batcher : null;
+  const batcherClass = batch ? (await import('../transport/http2/batcher.ts')).Batcher : null;
   // The callback runs in a microtask, so that its exceptions cannot disturb the connection.
   const requestConnections = new Failover({
     ...failoverOptions,
@@ -50,8 +50,8 @@ export async function connectBasicStore(
   const environment = { ...failoverOptions, closeSignal: transport.closeSignal };
   const { registers, load: loadRegisters } = createRegisters(async () => {
     const [{ RegisterOperations }, { RegisterMembers }] = await Promise.all([
-      import('../../registers/operations.ts'),
-      import('../../registers/members.ts'),
+      import('../registers/operations.ts'),
+      import('../registers/members.ts'),
     ]);
     return new RegisterOperations(new RegisterMembers(environment), environment, prefix ?? '');
   });

@@ -4,21 +4,21 @@
  */
 
 import { Queues } from '../queue/queue.ts';
+import { breakerVotes } from '../recipes/breaker-votes.ts';
+import { lead, leader } from '../recipes/election.ts';
+import { follow } from '../recipes/follow.ts';
+import { lock } from '../recipes/lock.ts';
+import { rateLimit } from '../recipes/rate-limit.ts';
+import { register } from '../recipes/register.ts';
+import type { RecipeContext } from '../recipes/shared/context.ts';
+import { HealthProbe } from '../recipes/shared/health-probe.ts';
+import { watchValue } from '../recipes/value.ts';
 import { CommitMarkers } from '../store/commit-markers.ts';
+import { findObserver } from '../store/simulator.ts';
 import { transact } from '../store/transact.ts';
 import type { BasicStore, Bytes, Store } from '../store/types.ts';
 import { type Clock, systemClock } from '../support/clock.ts';
 import { misuseError, storeClosedError } from '../support/error.ts';
-import { breakerVotes } from './breaker-votes.ts';
-import { lead, leader } from './election.ts';
-import { follow } from './follow.ts';
-import { lock } from './lock.ts';
-import { rateLimit } from './rate-limit.ts';
-import { register } from './register.ts';
-import type { RecipeContext } from './shared/context.ts';
-import { HealthProbe } from './shared/health-probe.ts';
-import { findObserver } from './shared/simulator.ts';
-import { watchValue } from './value.ts';
 
 /** The recipes that need no lease, and so also work in browsers. */
 export type BrowserRecipe = keyof ReturnType<typeof createBrowserRecipes>;
@@ -80,7 +80,7 @@ export function withRecipes(basicStore: BasicStore, clock: Clock = systemClock):
     lead: (...input) => lead(context, ...input),
     register: (...input) => register(context, ...input),
     queue: (...input) => queues.queue(...input),
-    schedule: async (...input) => (await import('./schedule/schedule.ts')).schedule(context, ...input),
+    schedule: async (...input) => (await import('../recipes/schedule/schedule.ts')).schedule(context, ...input),
     rateLimit: (...input) => rateLimit(context, ...input),
     breakerVotes: () => breakerVotes(context),
     close,

@@ -1,5 +1,5 @@
-import { requestLease } from '../../lease.ts';
 import type { LeaseOptions, StoreRequest, StoreResponse } from '../../store/basic-store.ts';
+import { requestLease } from '../../store/lease.ts';
 import type { Lease, RequestOptions } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
 import { RequestSender } from '../remote/calls.ts';

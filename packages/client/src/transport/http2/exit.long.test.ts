@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { type ProxiedServer, startPolder } from '@polder/test-support/proxied-server';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { connect } from './connect.ts';
+import { connect } from '../../connect/connect.ts';
 
 const PROGRAM = fileURLToPath(new URL('../../testing/exit.fixture.ts', import.meta.url));
 

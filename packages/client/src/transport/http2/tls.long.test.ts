@@ -8,8 +8,8 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { failureOf } from '@polder/test-support/failure';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { connect } from '../../connect/connect.ts';
 import type { Certificates } from '../remote/connect-options.ts';
-import { connect } from './connect.ts';
 
 const LONG_TIMEOUT = { timeout: '60s' };
 

@@ -1,5 +1,5 @@
 /** What the client knows of the simulator in `@polder/testing`, which gives each program the global `polder`. */
-import type { BasicStore } from '../../store/types.ts';
+import type { BasicStore } from './types.ts';
 
 /** Implemented by `ClientObserver` in `@polder/testing`, which documents each method. */
 interface ClientObserver {

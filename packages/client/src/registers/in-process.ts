@@ -1,9 +1,10 @@
 /** Lets the client's registers call a member in this process. A failed request is retried at that same member. */
-import type { CallEnvironment, MemberSource, RegisterConnection } from '../../registers/member-source.ts';
-import { RegisterOperations } from '../../registers/operations.ts';
-import { ClientError, misuseError } from '../../support/error.ts';
-import { LinkedController } from '../../support/linked-controller.ts';
-import type { EmbeddedMember } from './embedded-member.ts';
+
+import type { EmbeddedMember } from '../store/embedded-member.ts';
+import { ClientError, misuseError } from '../support/error.ts';
+import { LinkedController } from '../support/linked-controller.ts';
+import type { CallEnvironment, MemberSource, RegisterConnection } from './member-source.ts';
+import { RegisterOperations } from './operations.ts';
 
 export function createOperations(
   member: EmbeddedMember,

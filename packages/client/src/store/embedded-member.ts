@@ -2,8 +2,8 @@
  * The interface that the client requires of an in-process member, such as the result of `startMember` from
  * `@polder/server`. Requests and responses are shaped like etcd's.
  */
-import type { StoredEntry } from '../../store/entry.ts';
-import type { Bytes } from '../../store/types.ts';
+import type { StoredEntry } from './entry.ts';
+import type { Bytes } from './types.ts';
 
 interface Range {
   readonly key: Uint8Array;

@@ -2,9 +2,9 @@
 
 import { closeMembers, startCluster } from '@polder/test-support/in-process-cluster';
 import { afterEach, expect, test } from 'vitest';
+import { connect } from '../../connect/connect.ts';
 import { PutRequest } from '../../generated/etcdserverpb/rpc.ts';
 import { GrpcClient } from '../../grpc/client.ts';
-import { connect } from './connect.ts';
 
 /** Longer than the test timeout, so that no request times out. */
 const LONG_TIMEOUT = '1h';

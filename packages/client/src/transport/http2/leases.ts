@@ -6,7 +6,7 @@ import {
   LeaseRevokeRequest,
 } from '../../generated/etcdserverpb/rpc.ts';
 import { runAfterPendingIo } from '../../grpc/client.ts';
-import type { Grant } from '../../lease.ts';
+import type { Grant } from '../../store/lease.ts';
 import type { Clock } from '../../support/clock.ts';
 import { ClientError } from '../../support/error.ts';
 import type { RequestSender } from '../remote/calls.ts';

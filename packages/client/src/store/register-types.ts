@@ -1,4 +1,4 @@
-import type { Bytes, Duration, Entry, RequestOptions } from '../store/types.ts';
+import type { Bytes, Duration, Entry, RequestOptions } from './types.ts';
 
 export type ConsistencyLevel = 'weak' | 'eventual' | 'causal' | 'strong';
 

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest';
+import { VirtualClock } from '../testing/virtual-clock.ts';
 import { type KeepLeaseOptions, keepLease, Moment } from './lease.ts';
-import type { Lease } from './store/types.ts';
-import { VirtualClock } from './testing/virtual-clock.ts';
+import type { Lease } from './types.ts';
 
 const TTL_MS = 9_000;
 
