@@ -3,9 +3,9 @@ import { Failure, Failure_Outcome, type Terms } from '../generated/polder/regist
 import { GrpcCode, type GrpcError } from '../grpc/status.ts';
 import type { RequestOptions } from '../store/types.ts';
 import { Backoff } from '../support/backoff.ts';
+import { waitAtMost, withDeadline } from '../support/deadline.ts';
 import { toTimeoutMs } from '../support/duration.ts';
 import { ClientError, type ErrorCode, type Outcome } from '../support/error.ts';
-import { LinkedController } from '../support/linked-controller.ts';
 import { withSpan } from '../telemetry/spans.ts';
 import { abortError, describeOutcome } from '../transport/remote/calls.ts';
 import { classifyOrRethrow, unknownAsNoAnswer } from '../transport/remote/failure.ts';
@@ -154,18 +154,14 @@ export class RegisterCall {
   }
 
   /** Waits for a member that this call has not tried. After the last one, it backs off and starts over. */
-  async connect(): Promise<RegisterConnection> {
-    const { clock, closeSignal } = this.#environment;
-    const backoff = new Backoff(clock, BACKOFF);
-    const stop = new LinkedController(this.#signal, closeSignal);
-    const expiry = clock.sleep(Math.max(0, this.#remainingMs), stop.signal).then(() => stop.abort());
-    try {
-      for (this.#throwIfOver(); !stop.signal.aborted; this.#throwIfOver()) {
+  connect(): Promise<RegisterConnection> {
+    const backoff = new Backoff(this.#environment.clock, BACKOFF);
+    return withDeadline(this.#environment, { signal: this.#signal, timeoutMs: this.#remainingMs }, async (signal) => {
+      for (this.#throwIfOver(); !signal.aborted; this.#throwIfOver()) {
         const seeksMajority = this.#hasMetMinority && !this.acceptsMinority;
-        const found = await Promise.race([
-          this.#members.find(this.#tried).catch((error: ClientError) => error),
-          seeksMajority ? clock.sleep(this.#timeoutMs * MAJORITY_SEARCH_SHARE, stop.signal) : expiry,
-        ]);
+        const timeoutMs = seeksMajority ? this.#timeoutMs * MAJORITY_SEARCH_SHARE : null;
+        const search = this.#members.find(this.#tried).catch((error: ClientError) => error);
+        const found = await waitAtMost(this.#environment, { signal, timeoutMs }, search);
         if (found instanceof ClientError) {
           // A member's own answer explains more than the silence of the others.
           if (this.#tried.size === 0) this.#lastError = found;
@@ -173,13 +169,10 @@ export class RegisterCall {
         } else if (found !== undefined) return found;
         this.#tried.clear();
         this.acceptsMinority = this.#hasMetMinority;
-        await backoff.wait(stop.signal);
+        await backoff.wait(signal);
       }
       throw this.#finalError();
-    } finally {
-      stop.abort();
-      stop.release();
-    }
+    });
   }
 
   /** Returns a member with a majority if one is found quickly. Otherwise, and the second time, the call settles for less. */

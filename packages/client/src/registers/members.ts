@@ -5,14 +5,14 @@
 import { StatusResponse } from '../generated/polder/registers/v1/registers.ts';
 import type { GrpcClient } from '../grpc/client.ts';
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
-import type { Clock } from '../support/clock.ts';
+import { waitAtMost } from '../support/deadline.ts';
 import { ClientError, misuseError } from '../support/error.ts';
+import { dialInTurn, openConnection } from '../transport/http2/dialer.ts';
 import type { Endpoint } from '../transport/http2/endpoints.ts';
 import { type FailoverOptions, toConnectError } from '../transport/http2/failover.ts';
-import { MemberConnection } from '../transport/http2/member-connection.ts';
+import type { MemberConnection } from '../transport/http2/member-connection.ts';
 import { type CallEnvironment, type MemberSource, SERVICE } from './member-source.ts';
 
-const DIAL_STAGGER_MS = 250;
 const PROBE_TIMEOUT_MS = 2_000;
 /** A connection that was idle for this long is probed first, because a write on a dead one has an unknown outcome. */
 const IDLE_MS = 10_000;
@@ -72,9 +72,7 @@ export class RegisterMembers implements MemberSource {
     if (connection !== null || ageMs >= MAJORITY_SEARCH_PAUSE_MS)
       this.#majoritySearch ??= this.#searchMajority(minority.endpoint);
     if (connection === null && ageMs < MAJORITY_SEARCH_MEMORY_MS) return null;
-    const ended = new AbortController();
-    await Promise.race([this.#majoritySearch, clock.sleep(waitMs, ended.signal)]);
-    ended.abort();
+    await waitAtMost(this.#options, { timeoutMs: waitMs }, this.#majoritySearch);
     if (this.#majoritySearch !== null) this.#majority = { connection: null, atMs: clock.monotonicMs() };
     return this.#majority.connection;
   }
@@ -108,7 +106,9 @@ export class RegisterMembers implements MemberSource {
       .inDialOrder()
       .filter(({ address }) => !tried.has(address))
       .toSorted((a, b) => rank(a) - rank(b));
-    const connection = await dialInTurn(candidates, (endpoint) => this.#dial(endpoint), clock);
+    const connection = await dialInTurn(candidates, (endpoint) => this.#dial(endpoint), clock).catch(
+      ({ errors }: AggregateError) => Promise.reject(toDialError(candidates, errors)),
+    );
     if (this.#current?.isUsable !== true || !tried.has(this.#current.endpoint.address)) {
       this.#current = connection;
       this.#lastUsedMs = clock.monotonicMs();
@@ -137,9 +137,8 @@ export class RegisterMembers implements MemberSource {
     const { tls, user, clock, closeSignal } = this.#options;
     // A login would need the leader, so each request carries the password.
     const credentials = user && Buffer.from(`${user.name}:${user.password}`).toString('base64');
-    const connection = await MemberConnection.open({
+    const connection = await openConnection(tls, {
       endpoint,
-      tls: endpoint.isSecure ? ((typeof tls === 'function' ? await tls() : tls) ?? {}) : undefined,
       user: undefined,
       leaderless: {
         metadata: credentials === undefined ? {} : { authorization: `Basic ${credentials}` },
@@ -154,27 +153,6 @@ export class RegisterMembers implements MemberSource {
     if (closeSignal.aborted) connection.close();
     return connection;
   }
-}
-
-/** Starts each dial when the previous one has failed or is slow, and resolves with the first that succeeds. */
-async function dialInTurn(
-  endpoints: readonly Endpoint[],
-  dial: (endpoint: Endpoint) => Promise<MemberConnection>,
-  clock: Clock,
-): Promise<MemberConnection> {
-  const connected = new AbortController();
-  const attempts: Promise<MemberConnection>[] = [];
-  for (const endpoint of endpoints) {
-    const attempt = dial(endpoint);
-    attempts.push(attempt);
-    const ended = attempt.then(
-      () => connected.abort(),
-      () => undefined,
-    );
-    await Promise.race([ended, clock.sleep(DIAL_STAGGER_MS, connected.signal, true)]);
-    if (connected.signal.aborted) break;
-  }
-  return Promise.any(attempts).catch(({ errors }: AggregateError) => Promise.reject(toDialError(endpoints, errors)));
 }
 
 function toDialError(endpoints: readonly Endpoint[], causes: readonly unknown[]): ClientError {

@@ -12,6 +12,7 @@ import type {
   RegisterWriteOptions,
 } from '../store/register-types.ts';
 import type { Bytes, RequestOptions } from '../store/types.ts';
+import { waitAtMost } from '../support/deadline.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { argumentTypeError, ClientError, misuseError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
@@ -99,7 +100,9 @@ export class RegisterOperations {
     const { promise: ended, resolve: end } = Promise.withResolvers<void>();
     this.#updates.set(key, ended);
     try {
-      if (previous !== undefined) await this.#waitAtMost(previous, options);
+      // Updates of one key take turns only to keep its siblings few, so one may go ahead after its timeout.
+      if (previous !== undefined)
+        await waitAtMost(this.#environment, { signal: options.signal, timeoutMs: toCallTimeoutMs(options) }, previous);
       const reading = { ...options, degradeTo: undefined };
       const [{ siblings, context }] = await this.#readKey(ownSession, 'Siblings', wire.SiblingsResponse, key, reading);
       const merged = await merge(siblings.map((each) => toEntry(key, each)));
@@ -113,15 +116,6 @@ export class RegisterOperations {
   status(options: RequestOptions = {}): ReturnType<Registers['status']> {
     checkOptions('status', options, ['signal', 'timeout']);
     return fetchStatus(new RegisterCall(this.#members, this.#environment, options));
-  }
-
-  /** Updates of one key take turns only to keep its siblings few, so one may go ahead after its timeout. */
-  async #waitAtMost(previous: Promise<void>, options: RequestOptions): Promise<void> {
-    const timeoutMs = toCallTimeoutMs(options);
-    const stop = new LinkedController(options.signal, this.#environment.closeSignal);
-    await Promise.race([previous, this.#environment.clock.sleep(timeoutMs, stop.signal)]);
-    stop.abort();
-    stop.release();
   }
 
   /** With `onMinority`, prefers a member in contact with a majority, and calls back for each page from another one. */

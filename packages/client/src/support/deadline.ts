@@ -32,6 +32,19 @@ export async function withDeadline<T>(
   }
 }
 
+/** Settles like `promise`, or resolves with undefined where `withDeadline` would abort. */
+export function waitAtMost<T>(
+  environment: Parameters<typeof withDeadline>[0],
+  deadline: Deadline,
+  promise: T,
+): Promise<Awaited<T> | undefined> {
+  return withDeadline(environment, deadline, (signal) =>
+    unlessAborted(Promise.resolve(promise), signal).catch((error: unknown) =>
+      signal.aborted ? undefined : Promise.reject(error),
+    ),
+  );
+}
+
 /** Settles like `promise`, but rejects as soon as `signal` is aborted. */
 export async function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   if (signal.aborted) {

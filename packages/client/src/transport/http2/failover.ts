@@ -7,11 +7,10 @@ import type { Clock } from '../../support/clock.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
 import type { ConnectionEvent, ConnectOptions, User } from '../remote/connect-options.ts';
 import { classifyFailure } from '../remote/failure.ts';
+import { dialInTurn, openConnection } from './dialer.ts';
 import type { Endpoint, Endpoints } from './endpoints.ts';
-import { MemberConnection } from './member-connection.ts';
+import type { MemberConnection } from './member-connection.ts';
 
-/** Delay before the next member is dialed in parallel, as in Happy Eyeballs (RFC 8305). */
-const DIAL_STAGGER_MS = 250;
 /**
  * How often the member list is refreshed. If all known members are replaced within this time, the client can no longer
  * reach the cluster.
@@ -40,17 +39,6 @@ export interface FailoverOptions {
 interface Waiter {
   readonly resolve: () => void;
   readonly reject: (error: ClientError) => void;
-}
-
-/** One pass over the members in search of a connection. */
-interface DialRound {
-  readonly members: readonly Endpoint[];
-  readonly attempts: readonly Promise<MemberConnection>[];
-  /** Addresses with an attempt in flight. */
-  readonly pendingAddresses: ReadonlySet<string>;
-  readonly dial: (endpoint: Endpoint) => Promise<void>;
-  /** Aborts when an attempt has succeeded. */
-  readonly connectedSignal: AbortSignal;
 }
 
 export class Failover {
@@ -176,56 +164,22 @@ export class Failover {
     this.#isReconnecting = false;
   }
 
-  /** Dials the members in order. Each dial starts when the previous one has failed or `DIAL_STAGGER_MS` has passed. */
-  async #dialAny(): Promise<MemberConnection | null> {
-    const { endpoints, clock } = this.#options;
-    const connectedController = new AbortController();
-    const attempts: Promise<MemberConnection>[] = [];
-    const pendingAddresses = new Set<string>();
-    /** Resolves when the attempt has succeeded or failed. */
-    const dial = async (endpoint: Endpoint): Promise<void> => {
-      const attempt = this.#dial(endpoint).then((connection) => {
-        if (connectedController.signal.aborted) connection.close();
-        connectedController.abort();
-        return connection;
-      });
-      attempts.push(attempt);
-      pendingAddresses.add(endpoint.address);
-      await attempt.catch(() => undefined);
-      pendingAddresses.delete(endpoint.address);
-    };
-    const members = endpoints.inDialOrder();
-    for (const endpoint of members) {
-      await Promise.race([dial(endpoint), clock.sleep(DIAL_STAGGER_MS, connectedController.signal, true)]);
-      if (connectedController.signal.aborted) break;
-    }
-    await this.#redialLeaderless({
-      members,
-      attempts,
-      pendingAddresses,
-      dial,
-      connectedSignal: connectedController.signal,
-    });
-    return Promise.any(attempts).catch(() => null);
-  }
-
   /**
-   * While any dial is still pending, keeps redialing the members that reported no leader, because they may elect one at
-   * any time. Waiting for an unresponsive member to time out would take seconds, and a short lease could expire
-   * meanwhile.
+   * Members that report no leader are redialed, because they may elect one at any time. Waiting for an unresponsive
+   * member to time out would take seconds, and a short lease could expire meanwhile.
    */
-  async #redialLeaderless({ members, attempts, pendingAddresses, dial, connectedSignal }: DialRound): Promise<void> {
+  #dialAny(): Promise<MemberConnection | null> {
+    const { endpoints, clock } = this.#options;
+    let winner: MemberConnection | undefined;
+    const dial = async (endpoint: Endpoint): Promise<MemberConnection> => {
+      const connection = await this.#dial(endpoint);
+      winner ??= connection;
+      if (connection !== winner) connection.close();
+      return winner;
+    };
     const isLeaderless = ({ address }: Endpoint): boolean =>
-      !pendingAddresses.has(address) && this.#failures.get(address)?.code === 'NoLeader';
-    const allSettled = Promise.allSettled(attempts).then(() => true);
-    while (pendingAddresses.size > 0 && !connectedSignal.aborted) {
-      const haveAllSettled = await Promise.race([
-        allSettled,
-        this.#options.clock.sleep(DIAL_STAGGER_MS, connectedSignal, true),
-      ]);
-      if (haveAllSettled === true || connectedSignal.aborted || this.#closeController.signal.aborted) return;
-      for (const endpoint of members.filter(isLeaderless)) void dial(endpoint);
-    }
+      !this.#closeController.signal.aborted && this.#failures.get(address)?.code === 'NoLeader';
+    return dialInTurn(endpoints.inDialOrder(), dial, clock, isLeaderless).catch(() => null);
   }
 
   async #dial(endpoint: Endpoint): Promise<MemberConnection> {
@@ -241,17 +195,10 @@ export class Failover {
     }
   }
 
-  async #open(endpoint: Endpoint): Promise<MemberConnection> {
+  #open(endpoint: Endpoint): Promise<MemberConnection> {
     const { tls, user, needsLeader } = this.#options;
-    const certificates = (typeof tls === 'function' ? await tls() : tls) ?? {};
     const onUnhealthy = (connection: MemberConnection, reason: string): void => this.failOver(connection, reason);
-    return MemberConnection.open({
-      endpoint,
-      tls: endpoint.isSecure ? certificates : undefined,
-      user,
-      needsLeader,
-      onUnhealthy,
-    });
+    return openConnection(tls, { endpoint, user, needsLeader, onUnhealthy });
   }
 
   #setCurrent(connection: MemberConnection): void {
