@@ -10,7 +10,8 @@ export interface BackoffPolicy {
   readonly jitter?: readonly [min: number, max: number];
 }
 
-const DEFAULT_POLICY: BackoffPolicy = { initialMs: 50, maxMs: 2_000 };
+export const DEFAULT_MAX_BACKOFF_MS = 2_000;
+const DEFAULT_POLICY: BackoffPolicy = { initialMs: 50, maxMs: DEFAULT_MAX_BACKOFF_MS };
 
 /** Returns the next delay. `retries` is the number of retries so far, and `random` is uniform in [0, 1). */
 export function backoffDelayMs(policy: BackoffPolicy, retries: number, random: number): number {

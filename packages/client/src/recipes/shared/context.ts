@@ -4,6 +4,7 @@ import type { Clock } from '../../support/clock.ts';
 import { abortError } from '../../support/deadline.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
 import { RoundTripEstimator } from '../../support/round-trip-estimator.ts';
+import { FAILOVER_MS } from '../../support/timing.ts';
 
 /**
  * The state that all recipes of one store share. A recipe is a higher-level feature built on the basic key-value calls,
@@ -55,11 +56,8 @@ const RECOVERY_BY_CODE: Readonly<Partial<Record<ErrorCode, 'transient' | 'needsO
   NoSpace: 'needsOperator',
   CorruptCluster: 'needsOperator',
 };
-/**
- * Timeout of the first attempt of an idempotent write. The client needs 2 s to fail over from an unresponsive member,
- * so the timeout is longer than that. It doubles with each retry.
- */
-const FIRST_ATTEMPT_TIMEOUT_MS = 2_500;
+/** Timeout of the first attempt of an idempotent write, which must outlast a failover. It doubles with each retry. */
+const FIRST_ATTEMPT_TIMEOUT_MS = 1.25 * FAILOVER_MS;
 const MAX_ATTEMPT_TIMEOUT_MS = 20_000;
 
 const roundTripsByStore = new WeakMap<BasicStore, RoundTripEstimator>();

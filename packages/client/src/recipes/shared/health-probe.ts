@@ -1,16 +1,19 @@
+import { DEFAULT_MAX_BACKOFF_MS } from '../../support/backoff.ts';
 import { Moment } from '../../support/clock.ts';
 import { RoundTripEstimator } from '../../support/round-trip-estimator.ts';
+import { FAILOVER_MS } from '../../support/timing.ts';
 import type { RecipeContext } from './context.ts';
 
-const PROBE_INTERVAL_MS = 3_000;
-const STALE_AFTER_MS = 10_000;
+/** It is also the timeout of a probe, which must outlast a failover. */
+const PROBE_INTERVAL_MS = 1.5 * FAILOVER_MS;
 /** A response may always be this late without counting as an outage. */
 const MIN_TOLERATED_DELAY_MS = 1_000;
-/**
- * How long services get to register again after an outage. They retry every 2 s, and a leader may have to be elected
- * first.
- */
-const RECOVERY_MS = 10_000;
+/** Leaves room for one probe that times out, and the next. */
+const STALE_AFTER_MS = 3 * PROBE_INTERVAL_MS + MIN_TOLERATED_DELAY_MS;
+/** The time for two elections with the default settings. */
+const ELECTION_MS = 4_000;
+/** How long services get to register again after an outage. Both their connection and their request back off. */
+const RECOVERY_MS = ELECTION_MS + FAILOVER_MS + 2 * DEFAULT_MAX_BACKOFF_MS;
 /** This many responses take longer than `RECOVERY_MS`, not counting the outages between them. */
 export const RESPONSES_PER_RECOVERY = Math.ceil(RECOVERY_MS / PROBE_INTERVAL_MS) + 1;
 

@@ -13,12 +13,11 @@ import { GrpcClient, runAfterPendingIo } from '../../grpc/client.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { RoundTripEstimator } from '../../support/round-trip-estimator.ts';
+import { PROBE_AFTER_MS } from '../../support/timing.ts';
 import type { Certificates, User } from '../remote/connect-options.ts';
 import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';
 import type { Endpoint } from './endpoints.ts';
 
-/** How long a request may go unanswered before the member's health is probed. It is also the probe's shortest timeout. */
-const PROBE_AFTER_MS = 1_000;
 const CONNECT_TIMEOUT_MS = 2_000;
 const LOGIN_TIMEOUT_MS = 5_000;
 /**
