@@ -141,6 +141,17 @@ const MEMBER_SETTINGS = {
         'Reach a peer [through other members](../concepts/failures.md#partial-partitions) while its link is broken, and relay for them',
     },
   },
+  autoTransfer: {
+    flag: '--auto-transfer <boolean>',
+    help: 'transfer leadership if this member is far slower than a follower',
+    memberDefault: 'true',
+    type: BOOLEAN,
+    manual: {
+      sameOnAllMembers: 'recommended',
+      meaning:
+        'Transfer leadership if this member is [far slower](../concepts/failures.md#a-slow-member) than a follower',
+    },
+  },
   leaseReads: {
     type: BOOLEAN,
     default: false,

@@ -28,6 +28,8 @@ export const CHANNELS = {
   authState: 8,
   /** Replicated SQLite's forwarded calls and write lock. Version 0 of its state machine uses channel 8 instead. */
   sqlite: 9,
+  /** Pings, and the trials of a slow leader's successor (host/slow-members). */
+  delays: 10,
 
   // The remaining numbers are reserved for the transport.
   /** Requests for receipts, and the receipts, by which a sender paces itself (transport/pacer.ts). */

@@ -13,7 +13,6 @@ import { CHANNELS } from '../base/channels.ts';
 import { asError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { PeriodicChecks } from '../base/periodic-checks.ts';
-import { PEER_PROBE_INTERVAL_MS } from '../metrics/peer-probe.ts';
 import { FileDisk } from '../storage/disk/file-disk.ts';
 import { realFileSystem } from '../storage/disk/file-system.ts';
 import type { DiskShortage } from '../storage/disk/shortage-retrier.ts';
@@ -40,6 +39,8 @@ import { PeerLinks } from './peer-links.ts';
 import { QuorumMonitor } from './quorum-monitor.ts';
 import { Recovery } from './recovery.ts';
 import { Requests } from './requests.ts';
+import { createDelayMonitor } from './slow-members/create-delay-monitor.ts';
+import type { DelayMonitor } from './slow-members/delay-monitor.ts';
 import type { MemberTelemetry } from './telemetry.ts';
 import { RealWorld } from './world/real-world.ts';
 
@@ -50,6 +51,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   readonly telemetry: MemberTelemetry;
   readonly requests: Requests<Result, Query, Answer>;
   readonly links: PeerLinks;
+  readonly delays: DelayMonitor;
   /** These checks back off while the cluster is settled and its log does not grow. */
   readonly checks: PeriodicChecks;
   /** The members in the newest configuration. */
@@ -134,6 +136,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.replacement = new ReplacementService(this, disk instanceof FileDisk ? disk : null, environment);
     if (this.links.tcp !== null && !this.clusterMembers.isFixed) this.replacement.start(this.checks);
     this.onClose(() => this.replacement.close());
+    this.delays = createDelayMonitor(this);
     this.#quorumMonitor = this.#newQuorumMonitor();
     this.catchUp = new CatchUp(this, {
       isLeaderOverdue: () => this.#quorumMonitor.isLeaderOverdue,
@@ -174,7 +177,6 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       await host.#open(onLoadFailed);
       return host;
     } catch (error) {
-      telemetry.stop();
       await (host === undefined ? disk?.close() : host.#release());
       throw error;
     }
@@ -214,7 +216,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       onLinkChange: (peer, isUp) => {
         this.checks.onActivity();
         if (!isUp) return this.#world.onUnreachable(peer);
-        this.telemetry.probePeers();
+        this.delays.onUsed();
         this.catchUp.retryRead();
       },
     });
@@ -225,7 +227,10 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return {
       onProposed: (id, outcome) => this.requests.onProposed(id, outcome),
       onRead: (id, outcome) => this.requests.onRead(id, outcome),
-      onCurrent: (id) => this.requests.onCurrent(id),
+      onCurrent: (id) => {
+        this.delays.onUsed();
+        this.requests.onCurrent(id);
+      },
       onChanged: (id, outcome) => this.membershipService.onChangeOutcome(id, outcome),
       onStarted: () => this.#onStarted(),
       onStopped: (error) => this.#fail(error),
@@ -350,10 +355,10 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   #startChecks(): void {
-    const cancelProbes = this.checks.every(PEER_PROBE_INTERVAL_MS, () => this.telemetry.probePeers());
+    if (this.links.tcp !== null) this.delays.start();
     const cancelSettledCheck = this.checks.every(SETTLED_CHECK_INTERVAL_MS, () => !this.#isSettled());
     this.onClose(async () => {
-      cancelProbes();
+      this.delays.stop();
       cancelSettledCheck();
     });
   }
@@ -386,6 +391,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#status = status;
     const hasLogChanged = status.lastIndex !== previous?.lastIndex || status.appliedIndex !== previous.appliedIndex;
     if (hasLogChanged || status.leader === 0 || status.isRepairing) this.checks.onActivity();
+    if (hasLogChanged) this.delays.onUsed();
     if (wasRepairing && !status.isRepairing) this.catchUp.retryRead();
     this.links.eventLog?.observe();
     const hasMembershipChanged = this.clusterMembers.observe(status.configuration, status.lastIndex > 0);
@@ -449,7 +455,6 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   async #closeResources(): Promise<void> {
     this.#world.stop();
-    this.telemetry.stop();
     this.links.eventLog?.close();
     const resourceClosers = [
       () => this.links.transport.close(),

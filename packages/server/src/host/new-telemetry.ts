@@ -7,7 +7,7 @@ import { MemberTelemetry } from './telemetry.ts';
 /** Creates a member's telemetry. `getHost` returns undefined until the host exists. */
 export function newTelemetry(
   { self, cluster, logger, slowRequestMs }: ResolvedOptions,
-  getHost: () => Pick<Host<never, never, never, never>, 'options' | 'status' | 'links' | 'clusterMembers'> | undefined,
+  getHost: () => Pick<Host<never, never, never, never>, 'options' | 'status' | 'delays'> | undefined,
 ): MemberTelemetry {
   return new MemberTelemetry({
     name: self.name,
@@ -16,11 +16,7 @@ export function newTelemetry(
       return (getHost()?.options.self ?? self).id;
     },
     status: () => defined(getHost(), 'the status is read only after the host exists').status(),
-    // Telemetry may call this before the host exists, while a slow disk is still opening.
-    peers: () => {
-      const host = getHost();
-      return host?.links.tcp ? host.clusterMembers.peers() : [];
-    },
+    isSlow: () => (getHost()?.delays.whySlow ?? null) !== null,
     getEtcdId: (member) => memberId64(cluster, member),
     logger,
     slowRequestMs: slowRequestMs === null ? Number.POSITIVE_INFINITY : slowRequestMs,

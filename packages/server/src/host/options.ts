@@ -100,6 +100,11 @@ export interface EmbeddedOptions {
    * (docs/concepts/failures.md). Default: true.
    */
   readonly tunnels?: boolean;
+  /**
+   * Lets this member transfer its leadership if it is far slower than a follower (docs/concepts/failures.md).
+   * Default: true.
+   */
+  readonly autoTransfer?: boolean;
   /** Election and heartbeat timing, and the timeout of proposals. */
   readonly timing?: Partial<RaftTiming>;
   /**
@@ -233,6 +238,7 @@ const OPTION_VALIDATORS: FieldValidators<EmbeddedOptions & Placement> = {
     proposalTimeoutUs: MICROSECONDS,
   }),
   tunnels: BOOLEAN,
+  autoTransfer: BOOLEAN,
   leaseReads: BOOLEAN,
   slowRequestMs: orNull(MILLISECONDS),
   eventLog: fields<EventLogOptions>({ file: WELL_FORMED_STRING, maxBytes: BYTE_COUNT }, 'file'),

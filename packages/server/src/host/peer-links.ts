@@ -39,9 +39,11 @@ export class PeerLinks {
     const records = new PeerRecords(options.clock);
     this.records = records;
     const onFrame = (from: number, directoryId: number, frame: Uint8Array, channel: number): void => {
-      records.get(from).messageAtMs = records.clock.nowMs();
+      // Pings arrive unasked, so they do not prove that the peer hears this member.
+      const isMessage = channel !== CHANNELS.delays;
+      if (isMessage) records.get(from).messageAtMs = records.clock.nowMs();
       if (!admission.filterFrame(from, channel, frame)) return;
-      this.eventLog?.received(from, channel, frame);
+      if (isMessage) this.eventLog?.received(from, channel, frame);
       this.#channels.get(channel)?.(from, directoryId, frame);
     };
     this.#nameOf = (id) => clusterMembers.byId(id)?.name ?? `member ${id}`;

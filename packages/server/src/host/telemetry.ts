@@ -7,8 +7,7 @@ import type { Logger } from 'pino';
 import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { DriverEvents } from '../metrics/driver-events.ts';
 import type { Exposition } from '../metrics/exposition.ts';
-import { DISK_BUCKETS, Histogram } from '../metrics/histogram.ts';
-import { PeerProbe, type ProbedPeer } from '../metrics/peer-probe.ts';
+import { DISK_BUCKETS, Histogram, ROUND_TRIP_BUCKETS } from '../metrics/histogram.ts';
 import { writeProcessMetrics } from '../metrics/process-metrics.ts';
 import { LogProgress } from '../metrics/progress.ts';
 import { RequestMetrics } from '../metrics/requests.ts';
@@ -21,8 +20,7 @@ export interface MemberTelemetryOptions {
   readonly name: string;
   readonly member: number;
   readonly status: () => DriverStatus;
-  /** The current peers. */
-  readonly peers: () => readonly ProbedPeer[];
+  readonly isSlow: () => boolean;
   /** Returns the 64-bit id that etcd's clients see for a member. */
   readonly getEtcdId: (member: number) => bigint;
   readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>;
@@ -45,11 +43,11 @@ export class MemberTelemetry {
   readonly #options: MemberTelemetryOptions;
   /** Durations of the store's commits, or null if the store is in memory. */
   #commitSeconds: Histogram | null = null;
-  readonly #probe: PeerProbe;
+  readonly #roundTripSeconds = new Map<number, Histogram>();
 
   constructor(options: MemberTelemetryOptions) {
     this.#options = options;
-    const { member, name, logger, status, peers, slowRequestMs = SLOW_REQUEST_MS } = options;
+    const { member, name, logger, status, slowRequestMs = SLOW_REQUEST_MS } = options;
     const configuration = (): Configuration => status().configuration;
     this.progress = new LogProgress({ member, nowUs: monotonicUs, configuration });
     this.events = new DriverEvents(logger);
@@ -63,7 +61,6 @@ export class MemberTelemetry {
       logger,
       slowRequestMs,
     });
-    this.#probe = new PeerProbe(peers, monotonicUs);
   }
 
   /** Enables the commit histogram, for a store on disk. */
@@ -75,13 +72,13 @@ export class MemberTelemetry {
     this.#commitSeconds?.observe(seconds);
   }
 
-  /** Measures the round trip to each peer once. */
-  probePeers(): void {
-    this.#probe.probe();
+  onRoundTrip(peer: number, ms: number): void {
+    this.#getRoundTripSeconds(peer).observe(ms / 1_000);
   }
 
-  stop(): void {
-    this.#probe.stop();
+  #getRoundTripSeconds(peer: number): Histogram {
+    if (!this.#roundTripSeconds.has(peer)) this.#roundTripSeconds.set(peer, new Histogram(ROUND_TRIP_BUCKETS));
+    return this.#roundTripSeconds.get(peer) as Histogram;
   }
 
   write(out: Exposition): void {
@@ -160,9 +157,10 @@ export class MemberTelemetry {
     );
     out.histogram(
       'etcd_network_peer_round_trip_time_seconds',
-      'Time to open a TCP connection to a peer.',
-      this.#probe.roundTripHistograms.map(([peer, seconds]) => [{ To: formatEtcdId(peer) }, seconds] as const),
+      'Time until a peer answers a ping.',
+      traffic.map(({ peer }) => [{ To: formatEtcdId(peer) }, this.#getRoundTripSeconds(peer)] as const),
     );
+    out.gauge('polder_member_slow', 'Whether this member is far slower than another.', Number(this.#options.isSlow()));
     out.counter('polder_peer_connections_lost_total', 'Peer connections that were lost.', counters.connectionsLost);
     out.counter(
       'polder_peer_frames_refused_total',

@@ -276,6 +276,11 @@ export class RegistersClient {
     return this.#service?.isInMinority ?? false;
   }
 
+  /** Returns whether this member is far slower than another. */
+  isSlow(): boolean {
+    return this.#service?.isSlow ?? false;
+  }
+
   async #write(key: string, value: Uint8Array | null, options: RegisterWriteOptions): Promise<RegisterWriteResult> {
     checkArgument(WELL_FORMED_STRING, key, 'key');
     checkArgument(WRITE_OPTIONS, options, 'options');

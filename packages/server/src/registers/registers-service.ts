@@ -19,6 +19,7 @@ import type { PlannedChange } from '../host/membership/membership-service.ts';
 import type { Exposition } from '../metrics/exposition.ts';
 import { recordSpanError, startRegisterSpan } from '../metrics/tracing.ts';
 import type { SectionSource } from '../storage/backup/backup.ts';
+import { realFileSystem } from '../storage/disk/file-system.ts';
 import { openRegistersSection } from './backup.ts';
 import { Capacity, type MemberSpace } from './capacity.ts';
 import { type EngineOptions, type MemberHost, RegistersEngine } from './engine.ts';
@@ -50,7 +51,7 @@ interface Opening {
 
 export type ClusterMemberHost = MemberHost &
   ClusterView &
-  Pick<Host<never, never, never, never>, 'admission' | 'addressesOf'>;
+  Pick<Host<never, never, never, never>, 'admission' | 'addressesOf' | 'delays' | 'telemetry'>;
 
 export interface ServiceOptions extends Pick<EngineOptions, 'buckets' | 'initial' | 'fileSystem' | 'volume'> {
   /** The initial members, if this member is one of them, or null if it joined the cluster later. */
@@ -137,6 +138,7 @@ export class RegistersService {
     const firstShortage = Promise.withResolvers<void>();
     const engine = RegistersEngine.open(this.#memberHost, {
       ...options,
+      fileSystem: this.#memberHost.telemetry.disk.instrument(options.fileSystem ?? realFileSystem, false),
       initialMembers,
       rulesVersion: this.#memberHost.machine.rules.agreed,
       isOutOfMemory: () => this.#capacity.isOutOfMemory,
@@ -189,6 +191,7 @@ export class RegistersService {
    */
   async execute(request: RegisterRequest, signal: AbortSignal | undefined): Promise<SuccessOutcome> {
     const meter = this.metrics.begin(request);
+    this.#memberHost.delays.onUsed();
     const span = startRegisterSpan(this.#memberHost.options.self.name, request.type, request.level);
     try {
       const result = await this.#submit(this.#mustHold(request) ? await this.#hold(request, signal) : request, signal);
@@ -294,6 +297,10 @@ export class RegistersService {
 
   get isInMinority(): boolean {
     return this.#engine?.view.isInMinority ?? false;
+  }
+
+  get isSlow(): boolean {
+    return this.#memberHost.delays.whySlow !== null;
   }
 
   get isDiskFull(): boolean {

@@ -286,6 +286,7 @@ export class MemberStore implements Store {
       isRepairing,
       isDiskFull: host.diskShortage?.type === 'noSpace',
       whyWaiting: leader === 0 ? explainWaiting(host) : null,
+      whySlow: host.delays.whySlow,
       isLogSuspect,
       isWaitingWithSuspectLog: leader === 0 && isLogSuspect,
       catchUp: host.catchUp.state,

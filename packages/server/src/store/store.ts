@@ -89,6 +89,8 @@ export interface StoreStatus {
   readonly peersReachable: readonly string[];
   /** The connected peers whose direct link is broken, with the members that relay the messages to each. */
   readonly peersRelayed: readonly { readonly name: string; readonly relays: readonly string[] }[];
+  /** Why this member is far slower than another, or null. */
+  readonly whySlow: string | null;
   readonly configuration: {
     /** Log index of the configuration entry; 0 for the first configuration. */
     readonly index: number;

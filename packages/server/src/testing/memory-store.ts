@@ -136,6 +136,7 @@ export class MemoryStore implements Store {
       leaderChanges: 1,
       peersReachable: [],
       peersRelayed: [],
+      whySlow: null,
       configuration: { index: 0, joint: false, nextMember: 2 },
     };
   }

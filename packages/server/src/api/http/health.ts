@@ -219,6 +219,7 @@ export function buildStatus({ store, faults, registers }: HealthContext): Record
     isRepairing: status.isRepairing,
     peersReachable: status.peersReachable,
     peersRelayed: status.peersRelayed,
+    whySlow: status.whySlow,
     faults: faults?.list() ?? [],
     registersFailure: registers?.failure() ?? null,
     whyWaiting: status.whyWaiting,

@@ -145,6 +145,7 @@ test('/polder/status reports the member’s state and the cluster’s members', 
     rulesVersion: 0,
     peersReachable: [],
     peersRelayed: [],
+    whySlow: null,
     faults: ['all: block'],
     pid: process.pid,
     members: [

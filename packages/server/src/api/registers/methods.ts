@@ -224,6 +224,7 @@ function statusToWire(registers: RegistersClient, store: Store): StatusResponse 
     tombstones: BigInt(rest.tombstones),
     wallMs: BigInt(Date.now()),
     isInMinority: registers.isInMinority(),
+    isSlow: registers.isSlow(),
     clock: rest.clock,
     isLogSuspect: rest.isLogSuspect,
   };

@@ -84,7 +84,7 @@ interface Greeting {
   readonly backupId?: number | undefined;
   /** Whether an operator has asked for the peer's replacement. */
   readonly isOperatorRequest?: boolean;
-  /** Whether the peer answers requests for receipts. Releases up to 0.5.0 do not. */
+  /** Whether the peer answers pings and requests for receipts. Releases up to 0.5.0 do not. */
   readonly sendsReceipts?: boolean;
 }
 
