@@ -3,7 +3,7 @@ import { TransportStore } from '../store/basic-store.ts';
 import type { BasicStore, RemoteStore, RequestOptions } from '../store/types.ts';
 import { type Clock, systemClock } from '../support/clock.ts';
 import { checkOptions, requireType } from '../support/options.ts';
-import { checkSchemes, Endpoints } from '../transport/http2/endpoints.ts';
+import { checkSchemes, type Endpoint, Endpoints } from '../transport/http2/endpoints.ts';
 import { Failover } from '../transport/http2/failover.ts';
 import { GrpcTransport } from '../transport/http2/grpc-transport.ts';
 import { fetchMemberStatuses, listMembers } from '../transport/http2/members.ts';
@@ -39,13 +39,20 @@ export async function connectBasicStore(
   const failoverOptions = { endpoints: new Endpoints(endpoints, tls !== undefined, random), clock, tls, user };
   checkSchemes(failoverOptions.endpoints, tls !== undefined);
   const batcherClass = batch ? (await import('../transport/http2/batcher.ts')).Batcher : null;
+  const onSlowMember = (slow: Endpoint, quick: Endpoint): void => {
+    const reason = `the member is far slower than ${quick.address}`;
+    failoverOptions.endpoints.preferredAddress = quick.address;
+    requestConnections.leave(slow, reason, false);
+    streamConnections.leave(slow, reason, true);
+  };
   // The callback runs in a microtask, so that its exceptions cannot disturb the connection.
   const requestConnections = new Failover({
     ...failoverOptions,
+    onSlowMember,
     onConnection: (event) => queueMicrotask(() => onConnection?.(event)),
   });
   // The connection for requests discovers the members for both.
-  const streamConnections = new Failover({ ...failoverOptions, isStatic: true });
+  const streamConnections = new Failover({ ...failoverOptions, onSlowMember, isStatic: true });
   const transport = new GrpcTransport({ clock, requestConnections, streamConnections, batcherClass });
   const environment = { ...failoverOptions, closeSignal: transport.closeSignal };
   const { registers, load: loadRegisters } = createRegisters(async () => {

@@ -148,6 +148,8 @@ export class RegisterCall {
             this.hasMetOldMember = true;
             next = connection;
           } else this.#onFailure(plan.type, connection, failure);
+        } finally {
+          this.#members.onAttemptEnded?.(connection, options.timeoutMs - this.#remainingMs);
         }
       }
     });

@@ -22,6 +22,7 @@ export interface MemberSource {
   findMajority?(minority: RegisterConnection, waitMs: number): Promise<RegisterConnection | null>;
   /** Converts a time on this process's monotonic clock to the member's wall clock. */
   toMemberTime(connection: RegisterConnection, monotonicMs: number): bigint;
+  onAttemptEnded?(connection: RegisterConnection, durationMs: number): void;
   /** Sends later requests to another member. */
   leave(connection: RegisterConnection): void;
 }

@@ -10,7 +10,7 @@ import { ClientError, misuseError } from '../support/error.ts';
 import { dialInTurn, openConnection } from '../transport/http2/dialer.ts';
 import type { Endpoint } from '../transport/http2/endpoints.ts';
 import { type FailoverOptions, toConnectError } from '../transport/http2/failover.ts';
-import type { MemberConnection } from '../transport/http2/member-connection.ts';
+import { type MemberConnection, SLOW_CALL_MS, SLOW_FACTOR } from '../transport/http2/member-connection.ts';
 import { type CallEnvironment, type MemberSource, SERVICE } from './member-source.ts';
 
 const PROBE_TIMEOUT_MS = 2_000;
@@ -20,8 +20,15 @@ const IDLE_MS = 10_000;
 const MAJORITY_SEARCH_PAUSE_MS = 1_000;
 /** For this long after a search has failed, calls do not wait for the next one. */
 const MAJORITY_SEARCH_MEMORY_MS = 30_000;
+/** While calls are slow, their member is asked this often whether it is the cause. */
+const SLOW_CHECK_INTERVAL_MS = 1_000;
 
 type MembersOptions = Pick<FailoverOptions, 'endpoints' | 'tls' | 'user'> & CallEnvironment;
+
+interface MemberReport extends Pick<StatusResponse, 'isInMinority' | 'isSlow'> {
+  readonly clockOffsetMs: number;
+  readonly roundTripMs: number;
+}
 
 export class RegisterMembers implements MemberSource {
   readonly #options: MembersOptions;
@@ -31,9 +38,10 @@ export class RegisterMembers implements MemberSource {
    * Each member's last status, by address. `clockOffsetMs` is its wall clock minus this process's monotonic clock. Latency
    * only lowers that estimate.
    */
-  readonly #reports = new Map<string, { readonly clockOffsetMs: number; readonly isInMinority: boolean }>();
+  readonly #reports = new Map<string, MemberReport>();
   #current: MemberConnection | null = null;
   #lastUsedMs = 0;
+  #nextSlowCheckMs = 0;
   /** The search for the next current member, which all waiting calls share. */
   #search: Promise<MemberConnection> | null = null;
   #majoritySearch: Promise<void> | null = null;
@@ -78,14 +86,19 @@ export class RegisterMembers implements MemberSource {
   }
 
   async #searchMajority(minority: Endpoint): Promise<void> {
-    const { endpoints, clock } = this.#options;
-    const others = endpoints.inDialOrder().filter(({ address }) => address !== minority.address);
+    const connection = await this.#findOther(minority, ({ isInMinority }) => !isInMinority);
+    this.#majority = { connection, atMs: this.#options.clock.monotonicMs() };
+    this.#majoritySearch = null;
+  }
+
+  /** Asks all other members at once, and resolves with the first whose report is suitable. */
+  #findOther(excluded: Endpoint, isSuitable: (report: MemberReport) => boolean): Promise<MemberConnection | null> {
+    const others = this.#options.endpoints.inDialOrder().filter(({ address }) => address !== excluded.address);
     const attempts = others.map(async (endpoint) => {
       const connection = await this.#dial(endpoint);
-      return this.#reports.get(endpoint.address)?.isInMinority === true ? Promise.reject() : connection;
+      return isSuitable(this.#reports.get(endpoint.address) as MemberReport) ? connection : Promise.reject();
     });
-    this.#majority = { connection: await Promise.any(attempts).catch(() => null), atMs: clock.monotonicMs() };
-    this.#majoritySearch = null;
+    return Promise.any(attempts).catch(() => null);
   }
 
   toMemberTime({ endpoint }: MemberConnection, monotonicMs: number): bigint {
@@ -97,6 +110,26 @@ export class RegisterMembers implements MemberSource {
     if (this.#current !== connection) return;
     this.#current = null;
     this.#options.endpoints.onFailed(connection.endpoint);
+  }
+
+  /** No read of a register waits for the disk, so only the member itself can tell that it is slow. */
+  onAttemptEnded(connection: MemberConnection, durationMs: number): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (durationMs <= SLOW_CALL_MS || connection !== this.#current || nowMs < this.#nextSlowCheckMs) return;
+    this.#nextSlowCheckMs = nowMs + SLOW_CHECK_INTERVAL_MS;
+    this.#leaveIfSlow(connection, durationMs).catch(() => undefined);
+  }
+
+  async #leaveIfSlow(connection: MemberConnection, durationMs: number): Promise<void> {
+    if (this.#options.endpoints.all.length === 1 || this.#options.closeSignal.aborted) return;
+    await this.#dial(connection.endpoint);
+    if (this.#reports.get(connection.endpoint.address)?.isSlow !== true) return;
+    const isQuick = ({ isSlow, isInMinority, roundTripMs }: MemberReport): boolean =>
+      !isSlow && !isInMinority && SLOW_FACTOR * roundTripMs < durationMs;
+    const quick = await this.#findOther(connection.endpoint, isQuick);
+    if (quick === null || this.#current !== connection) return;
+    this.leave(connection);
+    this.#current = quick;
   }
 
   async #findAmongOthers(tried: ReadonlySet<string>): Promise<MemberConnection> {
@@ -143,8 +176,11 @@ export class RegisterMembers implements MemberSource {
       leaderless: {
         metadata: credentials === undefined ? {} : { authorization: `Basic ${credentials}` },
         probe: async (grpc, timeoutMs) => {
-          const { wallMs, isInMinority } = await checkReady(grpc, endpoint, timeoutMs);
-          this.#reports.set(endpoint.address, { clockOffsetMs: Number(wallMs) - clock.monotonicMs(), isInMinority });
+          const sentAtMs = clock.monotonicMs();
+          const { wallMs, isInMinority, isSlow } = await checkReady(grpc, endpoint, timeoutMs);
+          const nowMs = clock.monotonicMs();
+          const times = { clockOffsetMs: Number(wallMs) - nowMs, roundTripMs: nowMs - sentAtMs };
+          this.#reports.set(endpoint.address, { ...times, isInMinority, isSlow });
         },
       },
       onUnhealthy: (unhealthy) => this.leave(unhealthy),

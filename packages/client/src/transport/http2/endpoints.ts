@@ -26,6 +26,8 @@ export class Endpoints {
   /** For each address, the sequence number of its last failure. */
   readonly #lastFailureByAddress = new Map<string, number>();
   #failureCount = 0;
+  /** The member that has won a comparison. It is dialed before all others, until it fails. */
+  preferredAddress: string | null = null;
 
   /** Throws `Misused` if an address is malformed. */
   constructor(addresses: readonly string[], hasTls: boolean, random: () => number) {
@@ -66,12 +68,14 @@ export class Endpoints {
    */
   inDialOrder(): Endpoint[] {
     const lastFailureNumber = ({ address }: Endpoint): number => this.#lastFailureByAddress.get(address) ?? 0;
-    return [this.#configured, this.#discovered].flatMap((group) =>
-      group.toSorted((a, b) => lastFailureNumber(a) - lastFailureNumber(b)),
-    );
+    const rank = ({ address }: Endpoint): number => Number(address !== this.preferredAddress);
+    return [this.#configured, this.#discovered]
+      .flatMap((group) => group.toSorted((a, b) => lastFailureNumber(a) - lastFailureNumber(b)))
+      .sort((a, b) => rank(a) - rank(b));
   }
 
   onFailed({ address }: Endpoint): void {
+    if (address === this.preferredAddress) this.preferredAddress = null;
     this.#lastFailureByAddress.set(address, ++this.#failureCount);
   }
 

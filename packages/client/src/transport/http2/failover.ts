@@ -9,6 +9,7 @@ import type { ConnectionEvent, ConnectOptions, User } from '../remote/connect-op
 import { classifyFailure } from '../remote/failure.ts';
 import { dialInTurn, openConnection } from './dialer.ts';
 import type { Endpoint, Endpoints } from './endpoints.ts';
+import type { MemberComparison, MemberComparisonOptions } from './member-comparison.ts';
 import type { MemberConnection } from './member-connection.ts';
 
 /**
@@ -28,6 +29,8 @@ export interface FailoverOptions {
   readonly tls: ConnectOptions['tls'];
   readonly user: User | undefined;
   readonly onConnection?: (event: ConnectionEvent) => void;
+  /** Called if another member is far quicker than the current one. Without it, members are not compared. */
+  readonly onSlowMember?: MemberComparisonOptions['onSlowMember'];
   /** Whether to leave `endpoints` as they are. By default, the addresses in the member list are added. */
   readonly isStatic?: boolean | undefined;
   /** If false, `getConnection` rejects as soon as no member is reachable. Default: true. */
@@ -49,6 +52,7 @@ export class Failover {
   readonly #connections = new Set<MemberConnection>();
   readonly #waiters = new Set<Waiter>();
   #current: MemberConnection | null = null;
+  #comparison: Promise<MemberComparison> | null = null;
   #clusterId = 0n;
   #isReconnecting = false;
 
@@ -111,6 +115,15 @@ export class Failover {
     this.#options.endpoints.onFailed(connection.endpoint);
     this.#emitConnectionEvent('down', connection.endpoint, reason);
     void this.#reconnect();
+  }
+
+  /** Fails over from a slow member. With `endsCalls`, its calls and watches fail, so that they continue elsewhere. */
+  leave({ address }: Endpoint, reason: string, endsCalls: boolean): void {
+    for (const connection of this.#connections) {
+      if (connection.endpoint.address !== address) continue;
+      this.failOver(connection, reason);
+      if (endsCalls) connection.close();
+    }
   }
 
   /** Calls `query` for each member, on a dedicated connection. Returns the outcomes by address, and none rejects. */
@@ -195,10 +208,29 @@ export class Failover {
     }
   }
 
-  #open(endpoint: Endpoint): Promise<MemberConnection> {
+  #open(endpoint: Endpoint, loginFrom?: MemberConnection): Promise<MemberConnection> {
     const { tls, user, needsLeader } = this.#options;
     const onUnhealthy = (connection: MemberConnection, reason: string): void => this.failOver(connection, reason);
-    return openConnection(tls, { endpoint, user, needsLeader, onUnhealthy });
+    const onSlowCall = (connection: MemberConnection): void => this.#onSlowCall(connection);
+    return openConnection(tls, { endpoint, user, needsLeader, loginFrom, onUnhealthy, onSlowCall });
+  }
+
+  #onSlowCall(connection: MemberConnection): void {
+    const { clock, endpoints, onSlowMember } = this.#options;
+    if (onSlowMember === undefined || connection !== this.#current || endpoints.all.length === 1) return;
+    const options = {
+      clock,
+      endpoints,
+      onSlowMember,
+      closeSignal: this.#closeController.signal,
+      open: this.#open.bind(this),
+    };
+    this.#comparison ??= import('./member-comparison.ts').then((module) => new module.MemberComparison(options));
+    // If the module cannot be loaded, as after a deployment has replaced it, the client merely stays.
+    this.#comparison.then(
+      (comparison) => comparison.onSlowCall(connection),
+      () => undefined,
+    );
   }
 
   #setCurrent(connection: MemberConnection): void {

@@ -18,6 +18,10 @@ import type { Certificates, User } from '../remote/connect-options.ts';
 import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';
 import type { Endpoint } from './endpoints.ts';
 
+/** A call counts as slow after this time, and a member if it also needs `SLOW_FACTOR` times as long as another. */
+export const SLOW_CALL_MS = 15;
+export const SLOW_FACTOR = 4;
+const SLOW_CALL_REPORT_MS = 100;
 const CONNECT_TIMEOUT_MS = 2_000;
 const LOGIN_TIMEOUT_MS = 5_000;
 /**
@@ -47,6 +51,10 @@ export interface DialOptions {
   readonly leaderless?: { readonly metadata: Metadata; probe(grpc: GrpcClient, timeoutMs: number): Promise<void> };
   /** Called when the member has no leader or is unresponsive. */
   readonly onUnhealthy: (connection: MemberConnection, reason: string) => void;
+  /** Called repeatedly while a slow call waits for its response. */
+  readonly onSlowCall?: (connection: MemberConnection) => void;
+  /** The connection whose token is used. Tokens are valid at every member, and a login is expensive. */
+  readonly loginFrom?: MemberConnection | undefined;
 }
 
 export class MemberConnection {
@@ -55,6 +63,7 @@ export class MemberConnection {
   clusterId = 0n;
   /** The cluster's client addresses. */
   addresses: readonly string[] = [];
+  callCount = 0;
   readonly #grpc: GrpcClient;
   readonly #options: DialOptions;
   readonly #anonymousMetadata: Metadata;
@@ -63,6 +72,8 @@ export class MemberConnection {
   #login: Promise<Metadata> | null = null;
   #healthCheck: Promise<string | null> | null = null;
   #isRetired = false;
+  #slowCallCount = 0;
+  #slowCallTimer: NodeJS.Timeout | undefined;
 
   private constructor(grpc: GrpcClient, options: DialOptions) {
     this.endpoint = options.endpoint;
@@ -70,6 +81,7 @@ export class MemberConnection {
     this.#options = options;
     this.#anonymousMetadata =
       options.leaderless?.metadata ?? (options.needsLeader === false ? {} : REQUIRE_LEADER_METADATA);
+    if (options.loginFrom !== undefined) this.#login = options.loginFrom.#login;
     grpc.unref();
   }
 
@@ -85,7 +97,8 @@ export class MemberConnection {
       const isAnonymous = !leaderless && dialOptions.user === undefined;
       await Promise.all([
         connection.refreshMembers(CONNECT_TIMEOUT_MS),
-        isAnonymous ? connection.#checkAccess() : null,
+        // etcd serves its member list without authentication.
+        isAnonymous ? connection.readFirstKey(CONNECT_TIMEOUT_MS, true) : null,
       ]);
       return connection;
     } catch (error) {
@@ -125,7 +138,14 @@ export class MemberConnection {
       if (unhealthyReason === null && !isAnswered) timer = setTimeout(onProbeDue, PROBE_AFTER_MS).unref();
     };
     const onProbeDue = (): void => void checkHealth();
-    let timer = setTimeout(onProbeDue, PROBE_AFTER_MS).unref();
+    let isSlow = false;
+    const onSlow = (): void => {
+      isSlow = true;
+      timer = setTimeout(onProbeDue, PROBE_AFTER_MS - SLOW_CALL_MS).unref();
+      if (this.#slowCallCount++ === 0) this.#reportSlowCalls();
+    };
+    let timer = setTimeout(onSlow, SLOW_CALL_MS).unref();
+    this.callCount++;
     try {
       return await this.#grpc.call(method, message, { timeoutMs, signal: attemptController.signal, metadata });
     } catch (error) {
@@ -136,10 +156,16 @@ export class MemberConnection {
       throw new GrpcError(GrpcCode.unavailable, unhealthyReason, { cause: error });
     } finally {
       isAnswered = true;
+      if (isSlow && --this.#slowCallCount === 0) clearTimeout(this.#slowCallTimer);
       clearTimeout(timer);
       attemptController.release();
       this.#closeIfDrained();
     }
+  }
+
+  #reportSlowCalls(): void {
+    this.#slowCallTimer = setTimeout(() => this.#reportSlowCalls(), SLOW_CALL_REPORT_MS).unref();
+    this.#options.onSlowCall?.(this);
   }
 
   async *stream(method: string, message: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
@@ -215,21 +241,23 @@ export class MemberConnection {
     throw new GrpcError(GrpcCode.unavailable, reason, { neverSent: true, cause });
   }
 
-  /**
-   * Throws if the cluster requires a login. The check reads a key, because etcd serves its member list without
-   * authentication.
-   */
-  async #checkAccess(): Promise<void> {
+  /** Throws if the member does not answer a read, or if it requires a login. */
+  async readFirstKey(timeoutMs: number, serializable: boolean): Promise<void> {
     const request = RangeRequest.encode({
       ...RangeRequest.decode(EMPTY_BYTES),
       key: FIRST_KEY,
-      serializable: true,
+      countOnly: true,
+      serializable,
     }).finish();
-    const callOptions = { timeoutMs: CONNECT_TIMEOUT_MS, metadata: this.#anonymousMetadata };
-    await this.#grpc.call('/etcdserverpb.KV/Range', request, callOptions).catch((error: unknown) => {
-      // A permission error means that the server has identified the user by the client certificate.
+    const callOptions = { timeoutMs, metadata: await this.#getAuthMetadata() };
+    try {
+      await this.#grpc.call('/etcdserverpb.KV/Range', request, callOptions);
+    } catch (error) {
+      // A permission error means that the server has identified the user, perhaps by the client certificate.
       if (!(error instanceof GrpcError && classifyFailure(error).code === 'PermissionDenied')) throw error;
-    });
+    } finally {
+      this.#closeIfDrained();
+    }
   }
 
   /** Stops accepting requests, and closes the connection when those in flight have completed. */

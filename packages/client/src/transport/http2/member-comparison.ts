@@ -1,0 +1,144 @@
+/**
+ * Finds out whether slow calls are the fault of their member. While a call waits, the same linearizable read goes to every
+ * member. Such a read waits for the peers, and for the disk to catch up with the caller's own write.
+ */
+import type { Clock } from '../../support/clock.ts';
+import { LinkedController } from '../../support/linked-controller.ts';
+import type { Endpoint, Endpoints } from './endpoints.ts';
+import { type MemberConnection, SLOW_CALL_MS, SLOW_FACTOR } from './member-connection.ts';
+
+/** The mean of the shortest time between two rounds of reads. */
+const ROUND_MS = 250;
+/** The other members are dialed only after this many slow reads in a row. */
+const SUSPICIOUS_READS = 2;
+const READ_TIMEOUT_MS = 5_000;
+const SAMPLE_COUNT = 7;
+/** Long enough for a slow leader to hand over. Until it has, all members are slow. */
+const COMPARISON_MS = 20_000;
+const MAX_PAUSE_MS = 600_000;
+/** Slow calls are mere outliers if they are this far apart, in time and in calls. */
+const OUTLIER_GAP_MS = 1_000;
+const OUTLIER_GAP_CALLS = 10;
+
+export interface MemberComparisonOptions {
+  readonly clock: Clock;
+  readonly endpoints: Pick<Endpoints, 'inDialOrder'>;
+  readonly closeSignal: AbortSignal;
+  /** Opens a connection that uses the login of `current`. */
+  readonly open: (endpoint: Endpoint, current: MemberConnection) => Promise<MemberConnection>;
+  readonly onSlowMember: (slow: Endpoint, quick: Endpoint) => void;
+}
+
+/** Times the reads of one connection, of which at most one is in flight. */
+class ReadTimer {
+  readonly samplesMs: number[] = [];
+  readonly connection: Promise<MemberConnection>;
+  readonly #clock: Clock;
+  #sentAtMs: number | null = null;
+
+  constructor(connection: Promise<MemberConnection>, clock: Clock) {
+    this.connection = connection;
+    this.#clock = clock;
+  }
+
+  /** Returns `fallbackMs` until there are enough samples. Rank 0 is the longest. */
+  getNthLongestMs(rank: number, fallbackMs: number): number {
+    return this.samplesMs.length < SAMPLE_COUNT
+      ? fallbackMs
+      : (this.samplesMs.toSorted((a, b) => b - a)[rank] as number);
+  }
+
+  async sample(): Promise<void> {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#sentAtMs !== null) return this.#add(nowMs - this.#sentAtMs);
+    this.#sentAtMs = nowMs;
+    try {
+      await (await this.connection).readFirstKey(READ_TIMEOUT_MS, false);
+      this.#add(this.#clock.monotonicMs() - nowMs);
+    } catch {
+      this.#add(Infinity);
+    }
+    this.#sentAtMs = null;
+  }
+
+  #add(ms: number): void {
+    if (this.samplesMs.push(ms) > SAMPLE_COUNT) this.samplesMs.shift();
+  }
+}
+
+export class MemberComparison {
+  readonly #options: MemberComparisonOptions;
+  /** The connection whose calls are slow, and its state at the last round. */
+  #suspect: { connection: MemberConnection; timer: ReadTimer; atMs: number; callCount: number } | null = null;
+  /** The comparison in progress. Aborting its controller ends it. */
+  #running: { readonly timers: Map<Endpoint, ReadTimer>; readonly controller: AbortController } | null = null;
+  #nextRoundAtMs = 0;
+  /** After a comparison, reads may take `toleratedMs` for a while without causing another. */
+  #pause = { toleratedMs: 0, untilMs: -Infinity, lengthMs: 0 };
+
+  constructor(options: MemberComparisonOptions) {
+    this.#options = options;
+  }
+
+  /** Called repeatedly while a slow call waits for its response. */
+  onSlowCall(connection: MemberConnection): void {
+    const { clock } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (nowMs < this.#nextRoundAtMs) return;
+    this.#nextRoundAtMs = nowMs + ROUND_MS * (0.5 + clock.random());
+    const last = this.#suspect;
+    const { callCount } = connection;
+    const isNew =
+      last?.connection !== connection ||
+      (nowMs > last.atMs + OUTLIER_GAP_MS && callCount > last.callCount + OUTLIER_GAP_CALLS);
+    const timer = isNew ? new ReadTimer(Promise.resolve(connection), clock) : last.timer;
+    this.#suspect = { connection, timer, atMs: nowMs, callCount };
+    if (isNew) return this.#running?.controller.abort();
+    if (this.#running === null && this.#isSuspicious(timer)) this.#begin(connection);
+    for (const each of this.#running?.timers.values() ?? [timer]) void each.sample().then(() => this.#judge());
+  }
+
+  #isSuspicious({ samplesMs }: ReadTimer): boolean {
+    const { toleratedMs, untilMs } = this.#pause;
+    const limitMs = Math.max(SLOW_CALL_MS, this.#options.clock.monotonicMs() < untilMs ? toleratedMs : 0);
+    return samplesMs.length >= SUSPICIOUS_READS && samplesMs.slice(-SUSPICIOUS_READS).every((ms) => ms > limitMs);
+  }
+
+  /** The suspect gets a new connection too, because this client's own traffic may fill the old one. */
+  #begin(connection: MemberConnection): void {
+    const { clock, endpoints, closeSignal, open } = this.#options;
+    const others = endpoints.inDialOrder().filter(({ address }) => address !== connection.endpoint.address);
+    const createTimer = (endpoint: Endpoint) => new ReadTimer(open(endpoint, connection), clock);
+    const own = createTimer(connection.endpoint);
+    const timers = new Map([[connection.endpoint, own], ...others.map((each) => [each, createTimer(each)] as const)]);
+    const controller = new LinkedController(closeSignal);
+    this.#running = { timers, controller };
+    void clock.sleep(COMPARISON_MS, controller.signal, true).then(() => {
+      controller.release();
+      this.#running = null;
+      this.#suspect = null;
+      this.#beginPause(2 * own.getNthLongestMs(SAMPLE_COUNT >> 1, 0));
+      for (const timer of timers.values()) timer.connection.then((each) => each.close()).catch(() => undefined);
+    });
+  }
+
+  /** The pauses double while the calls stay slow, as they do if the slowness follows this client. */
+  #beginPause(toleratedMs: number): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    const isRepeated = nowMs < this.#pause.untilMs + 2 * COMPARISON_MS;
+    const lengthMs = isRepeated ? Math.min(2 * this.#pause.lengthMs, MAX_PAUSE_MS) : COMPARISON_MS / 4;
+    this.#pause = { toleratedMs: Math.min(toleratedMs, READ_TIMEOUT_MS / 2), untilMs: nowMs + lengthMs, lengthMs };
+  }
+
+  /** Another member wins if all of its reads but one were far quicker than the suspect's median. */
+  #judge(): void {
+    if (this.#running?.controller.signal.aborted !== false) return;
+    const { timers, controller } = this.#running;
+    const [[slow, own], ...others] = [...timers] as [[Endpoint, ReadTimer], ...[Endpoint, ReadTimer][]];
+    const ownMs = own.getNthLongestMs(SAMPLE_COUNT >> 1, 0);
+    const [quick] = others.find(([, timer]) => SLOW_FACTOR * timer.getNthLongestMs(1, Infinity) < ownMs) ?? [];
+    if (quick === undefined || ownMs <= SLOW_CALL_MS) return;
+    controller.abort();
+    this.#options.onSlowMember(slow, quick);
+  }
+}
