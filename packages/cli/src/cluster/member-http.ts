@@ -29,6 +29,7 @@ export interface MemberStatus {
   /** Why the member rejects writes, or null if it accepts them. Older releases omit this field. */
   readonly whyNoSpace?: string | null;
   readonly whyWaiting?: string | null;
+  readonly whySlow?: string | null;
   readonly isLogSuspect?: boolean;
   /** Why the CORRUPT alarm affects this member, or null if it does not. Older releases omit this field. */
   readonly whyCorrupt?: string | null;

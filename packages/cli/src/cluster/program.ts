@@ -21,13 +21,18 @@ const POLL_MS = 50;
 
 const STATES_HELP = `
 States:
-  healthy      reaches a majority
+  healthy      reaches a majority, and keeps up with the leader
   partitioned  cannot reach a majority, so it cannot accept writes
   joining      waits to be added to the cluster
   unreachable  does not answer: stopped, paused or cut off ("failed" in the JSON)
   no space     rejects writes until there is space ("healthy" in the JSON, with "whyNoSpace")
   corrupt      has a CORRUPT alarm ("healthy" in the JSON, with "whyCorrupt")
-  stalled      its disk does not respond ("healthy" in the JSON, with "isDiskStalled")`;
+  stalled      its disk does not respond ("healthy" in the JSON, with "isDiskStalled")
+  no leader    reaches a majority, but no leader ("healthy" in the JSON)
+  behind       has applied over 1,000 entries fewer than another ("healthy" in the JSON)
+  slow         is far slower than another ("healthy" in the JSON, with "whySlow")
+
+In the JSON, "condition" has the word of the table.`;
 
 export function addStatus(program: Command, terminal: Terminal): void {
   clusterCommand(program, 'status')

@@ -57,6 +57,9 @@ test('status --json has exactly the documented fields, even for stopped members'
         keys: 4,
         peersReachable: ['m2', 'm3', 'm4'],
         peersRelayed: [],
+        whySlow: null,
+        hasLeader: true,
+        condition: 'healthy',
         clientUrl: 'http://127.0.0.1:2001',
         pid: 100,
         whyNoSpace: null,
@@ -78,6 +81,9 @@ test('status --json has exactly the documented fields, even for stopped members'
         keys: null,
         peersReachable: [],
         peersRelayed: [],
+        whySlow: null,
+        hasLeader: false,
+        condition: 'unreachable',
         clientUrl: 'http://127.0.0.1:2002',
         pid: null,
         whyNoSpace: null,
@@ -187,4 +193,18 @@ test('a member that reaches a majority, but not the leader, is named below the t
     [leader, follower].map((each) => toStatusRow(memberEntry(each.name, 1), each, voters(5))),
   );
   expect(table.split('\n').slice(3)).toEqual([expect.stringMatching(/^m5 cannot serve/)]);
+});
+
+test.each([
+  ['healthy', { applied: 4_900 }],
+  ['no leader', { role: 'precandidate', leader: null }],
+  ['no leader', { peersReachable: ['m3', 'm4'] }],
+  ['behind', { applied: 100 }],
+  ['slow', { whySlow: 'a sync of its disk takes 300 ms' }],
+])('the row says "%s" for a follower with %j', (condition, fields) => {
+  const first = { ...leader, applied: 5_000 };
+  const follower = { ...first, name: 'm2', role: 'follower', peersReachable: ['m1', 'm3'], ...fields };
+  const both = [first, follower].map((each) => toStatusRow(memberEntry(each.name, 1), each, voters(5)));
+  expect(formatStatusTable(both)).toMatch(new RegExp(`^m1 +healthy .*\nm2 +${condition} `, 'm'));
+  expect(JSON.parse(formatStatusJson(both)).members[1]).toMatchObject({ state: 'healthy', condition });
 });

@@ -13,6 +13,9 @@ import { escapeSingleLine } from '../visible-text.ts';
  */
 export type MemberState = 'healthy' | 'partitioned' | 'joining' | 'failed';
 
+/** The members answer at different moments, so those of a busy cluster always differ a little. */
+const MAX_LAG_ENTRIES = 1_000;
+
 export interface StatusRow {
   readonly name: string;
   readonly state: MemberState;
@@ -33,6 +36,10 @@ export interface StatusRow {
   readonly whyCorrupt: string | null;
   /** What the member waits for, such as its admission or file descriptors. */
   readonly whyWaiting: string | null;
+  /** Why the member is far slower than another. */
+  readonly whySlow: string | null;
+  /** Whether the member knows a leader. */
+  readonly hasLeader: boolean;
   /** The error that stopped the member's registers. Null if they work, or if the member is unreachable. */
   readonly registersFailure: string | null;
   readonly isDiskStalled: boolean;
@@ -70,6 +77,8 @@ export function toStatusRow(
       whyNoSpace: null,
       whyCorrupt: null,
       whyWaiting: null,
+      whySlow: null,
+      hasLeader: false,
       registersFailure: null,
       isDiskStalled: false,
       isLogSuspect: false,
@@ -95,6 +104,8 @@ export function toStatusRow(
     whyNoSpace: status.whyNoSpace ?? null,
     whyCorrupt: status.whyCorrupt ?? null,
     whyWaiting: status.whyWaiting ?? null,
+    whySlow: status.whySlow ?? null,
+    hasLeader: Boolean(status.leader),
     registersFailure: status.registersFailure ?? null,
     isDiskStalled: status.isDiskStalled ?? false,
     isLogSuspect: status.isLogSuspect ?? false,
@@ -112,7 +123,7 @@ export function explainMissingLeader(rows: readonly StatusRow[]): string | null 
 }
 
 export function formatStatusJson(rows: readonly StatusRow[]): string {
-  return JSON.stringify({ members: rows });
+  return JSON.stringify({ members: rows.map((row) => ({ ...row, condition: describeCondition(row, rows) })) });
 }
 
 export function formatStatusTable(rows: readonly StatusRow[]): string {
@@ -123,7 +134,7 @@ export function formatStatusTable(rows: readonly StatusRow[]): string {
     headers,
     rows.map((row) => [
       row.name,
-      displayState(row),
+      describeCondition(row, rows),
       cell(row.role),
       cell(row.term),
       cell(row.commit),
@@ -143,6 +154,7 @@ export function formatStatusTable(rows: readonly StatusRow[]): string {
     ...(whyCorrupt === null ? [] : [`${name} has the alarm CORRUPT: ${whyCorrupt}`]),
     ...(whyNoSpace === null ? [] : [`${name} rejects writes: ${whyNoSpace}`]),
   ]);
+  const slow = rows.flatMap(({ name, whySlow }) => (whySlow === null ? [] : [`${name} is slow: ${whySlow}`]));
   const brokenLinks = rows.flatMap(({ name, peersRelayed }) =>
     peersRelayed.map(
       (peer) => `the link from ${name} to ${peer.name} is broken: relayed through ${peer.relays.join(' and ')}`,
@@ -152,7 +164,9 @@ export function formatStatusTable(rows: readonly StatusRow[]): string {
     ({ name }) =>
       `${name} cannot serve: it has no link and no tunnel to the leader. Check the network, the versions and --tunnels`,
   );
-  return [table, ...[...alarms, ...brokenLinks, ...leaderless].map((line) => escapeSingleLine(line))].join('\n');
+  return [table, ...[...alarms, ...slow, ...brokenLinks, ...leaderless].map((line) => escapeSingleLine(line))].join(
+    '\n',
+  );
 }
 
 /** Returns the healthy members that do not reach the leader, or none unless exactly one member leads. */
@@ -163,12 +177,16 @@ function findCutOffFromLeader(rows: readonly StatusRow[]): StatusRow[] {
   return healthy.filter(({ name, peersReachable }) => name !== leader.name && !peersReachable.includes(leader.name));
 }
 
-/** Returns the state to show in the table. The names in the JSON are a public API and must not change. */
-function displayState({ state, whyNoSpace, whyCorrupt, isDiskStalled }: StatusRow): string {
+/** Refines `state`, whose values are a public API and must not change. */
+function describeCondition(row: StatusRow, rows: readonly StatusRow[]): string {
+  const { state, applied, hasLeader, whyNoSpace, whyCorrupt, whySlow, isDiskStalled } = row;
   if (state === 'failed') return 'unreachable';
   if (state !== 'healthy') return state;
   if (whyCorrupt !== null) return 'corrupt';
   // Lack of space is checked first, because a write that waits for free space also looks like a stalled disk.
   if (whyNoSpace !== null) return 'no space';
-  return isDiskStalled ? 'stalled' : state;
+  if (isDiskStalled) return 'stalled';
+  if (!hasLeader || findCutOffFromLeader(rows).includes(row)) return 'no leader';
+  if (rows.some((other) => (other.applied ?? 0) > (applied ?? 0) + MAX_LAG_ENTRIES)) return 'behind';
+  return whySlow === null ? state : 'slow';
 }
