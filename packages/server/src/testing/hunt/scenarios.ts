@@ -26,6 +26,7 @@ import { beginPattern, beginRandomCuts, LINKED_MEMBERS, LinkOracle, SWEEP } from
 import { Oracle } from './oracle.ts';
 import { OverloadOracle } from './overload-oracle.ts';
 import { ProgressOracle } from './progress-oracle.ts';
+import { SlowMemberOracle } from './slow-member-oracle.ts';
 import { drawFeatures, RECIPES } from './store-config.ts';
 import { StoreOracle } from './store-oracle.ts';
 
@@ -280,6 +281,25 @@ export function createOverload(overrides = {}) {
 export const overload = createOverload();
 export const registersOverload = createOverload({ target: 'registers' });
 export const pbftOverload = createOverload({ consensus: 'pbft' });
+
+// ── slow members ────────────────────────────────────────────────────────────────────────────────────────────────────
+
+const slowMembers = await program(locate('slow-member-program.ts'), { members: 4, operation: () => null });
+
+/** Each seed draws one of `victims`. */
+export function createSlowMember(victims, overrides = {}) {
+  const faultPhaseUs = seconds(victims.includes('anyLeader') ? 112 : 38);
+  const create = (simulation) => new SlowMemberOracle(simulation, { faultPhaseUs, victims, overrides });
+  const options = { name: 'slow-member', faultPhaseUs, ...WITHOUT_ROUNDS };
+  return withOracle(slowMembers, create, options).eventually('the slowness was judged', {
+    withinUs: seconds(1),
+    holds: () => findOracle().phase === 'done',
+  });
+}
+
+export const slowMember = createSlowMember(['leader', 'leader', 'follower']);
+export const equallySlow = createSlowMember(['all', 'all', 'once']);
+export const slowLeadership = createSlowMember(['anyLeader'], { cause: 'pauses', calls: ['get'], intervalMs: 1_000 });
 
 // ── embedded state machines ─────────────────────────────────────────────────────────────────────────────────────────
 
