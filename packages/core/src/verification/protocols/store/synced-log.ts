@@ -42,6 +42,8 @@ export class SyncedLog extends SerializableState {
     const snapshot = this.#snapshotFile.startsWith('snapshot') ? disk.find(file) : undefined;
     if (snapshot !== undefined && disk.durableContents(file)?.length !== snapshot.visible.length)
       return `its log names ${this.#snapshotFile}, which is not synced`;
+    // Each record is checked once, because a repair may replace a damaged snapshot with one of the same name.
+    this.#snapshotFile = '';
     for (const [segment, lastIndex] of this.#lastIndexes) {
       if (lastIndex <= this.#snapshotIndex) this.#lastIndexes.delete(segment);
       else if (disk.find(prefix + segmentName(segment)) === undefined)
