@@ -56,13 +56,13 @@ class ReadTimer {
       await (await this.connection).readFirstKey(READ_TIMEOUT_MS, false);
       this.#add(this.#clock.monotonicMs() - nowMs);
     } catch {
-      this.#add(Infinity);
+      this.#add(READ_TIMEOUT_MS);
     }
     this.#sentAtMs = null;
   }
 
   #add(ms: number): void {
-    if (this.samplesMs.push(ms) > SAMPLE_COUNT) this.samplesMs.shift();
+    if (this.samplesMs.push(Math.min(ms, READ_TIMEOUT_MS)) > SAMPLE_COUNT) this.samplesMs.shift();
   }
 }
 
@@ -94,7 +94,8 @@ export class MemberComparison {
     const timer = isNew ? new ReadTimer(Promise.resolve(connection), clock) : last.timer;
     this.#suspect = { connection, timer, atMs: nowMs, callCount };
     if (isNew) return this.#running?.controller.abort();
-    if (this.#running === null && this.#isSuspicious(timer)) this.#begin(connection);
+    if (this.#running === null && this.#isSuspicious(timer))
+      this.#begin(connection, timer.samplesMs.slice(-SUSPICIOUS_READS));
     for (const each of this.#running?.timers.values() ?? [timer]) void each.sample().then(() => this.#judge());
   }
 
@@ -105,7 +106,7 @@ export class MemberComparison {
   }
 
   /** The suspect gets a new connection too, because this client's own traffic may fill the old one. */
-  #begin(connection: MemberConnection): void {
+  #begin(connection: MemberConnection, suspiciousMs: readonly number[]): void {
     const { clock, endpoints, closeSignal, open } = this.#options;
     const others = endpoints.inDialOrder().filter(({ address }) => address !== connection.endpoint.address);
     const createTimer = (endpoint: Endpoint) => new ReadTimer(open(endpoint, connection), clock);
@@ -117,7 +118,7 @@ export class MemberComparison {
       controller.release();
       this.#running = null;
       this.#suspect = null;
-      this.#beginPause(2 * own.getNthLongestMs(SAMPLE_COUNT >> 1, 0));
+      this.#beginPause(2 * Math.max(...suspiciousMs, own.getNthLongestMs(SAMPLE_COUNT >> 1, 0)));
       for (const timer of timers.values()) timer.connection.then((each) => each.close()).catch(() => undefined);
     });
   }
@@ -127,7 +128,7 @@ export class MemberComparison {
     const nowMs = this.#options.clock.monotonicMs();
     const isRepeated = nowMs < this.#pause.untilMs + 2 * COMPARISON_MS;
     const lengthMs = isRepeated ? Math.min(2 * this.#pause.lengthMs, MAX_PAUSE_MS) : COMPARISON_MS / 4;
-    this.#pause = { toleratedMs: Math.min(toleratedMs, READ_TIMEOUT_MS / 2), untilMs: nowMs + lengthMs, lengthMs };
+    this.#pause = { toleratedMs, untilMs: nowMs + lengthMs, lengthMs };
   }
 
   /** Another member wins if all of its reads but one were far quicker than the suspect's median. */

@@ -1,0 +1,59 @@
+import { expect, it } from 'vitest';
+import { VirtualClock } from '../../testing/virtual-clock.ts';
+import type { Endpoint } from './endpoints.ts';
+import { MemberComparison } from './member-comparison.ts';
+
+/** A client of member `a` has slow calls for ten minutes, or until it moves. A member without a read time is down. */
+async function run(readMs: Record<string, number>, { gapMs = 100, callsPerGap = 1 } = {}) {
+  const clock = new VirtualClock();
+  const closed = new AbortController();
+  const result = { movedTo: null as string | null, dials: 0, open: 0 };
+  const createConnection = (address: string, ms = readMs[address]) => ({
+    endpoint: { address },
+    callCount: 0,
+    readFirstKey: () => clock.sleep(ms ?? 0),
+    close: () => result.open--,
+  });
+  const comparison = new MemberComparison({
+    clock,
+    closeSignal: closed.signal,
+    endpoints: { inDialOrder: () => ['a', 'b', 'c'].map((address) => ({ address }) as Endpoint) },
+    open: async ({ address }) => {
+      result.dials++;
+      if (readMs[address] === undefined) throw new Error('refused');
+      result.open++;
+      return createConnection(address) as never;
+    },
+    onSlowMember: (_, { address }) => void (result.movedTo = address),
+  });
+  const current = createConnection('a', readMs['current']);
+  for (; clock.monotonicMs() < 600_000 && result.movedTo === null; await clock.sleep(gapMs)) {
+    current.callCount += callsPerGap;
+    comparison.onSlowCall(current as never);
+  }
+  closed.abort();
+  await clock.sleep(60_000);
+  return result;
+}
+
+it.each([
+  ['moves to the member that is far quicker', { a: 300, b: 200, c: 2 }, 'c'],
+  ['moves if no read is answered', { a: 50_000, b: 2, c: 2 }, 'b'],
+  ['moves past a member that is down', { a: 300, c: 2 }, 'c'],
+  ['stays if the others are down', { a: 300 }, null],
+  ['stays if all are about equally slow', { a: 300, b: 100, c: 300 }, null],
+  ['stays if no member answers', { a: 50_000, b: 50_000, c: 50_000 }, null],
+  ['stays if its own traffic fills its connection', { current: 300, a: 2, b: 2, c: 2 }, null],
+])('a client %s, dials rarely, and closes what it has opened', async (_, readMs, movedTo) => {
+  const { dials, ...result } = await run(readMs);
+  expect(result).toEqual({ movedTo, open: 0 });
+  expect(dials).toBeLessThanOrEqual(3 * 8);
+});
+
+it('a client dials nobody if its calls are slow, but its member is quick', async () => {
+  expect(await run({ a: 2, b: 1, c: 1 })).toMatchObject({ dials: 0 });
+});
+
+it('a client dials nobody because of rare outliers', async () => {
+  expect(await run({ a: 300, b: 1, c: 1 }, { gapMs: 2_000, callsPerGap: 100 })).toMatchObject({ dials: 0 });
+});
