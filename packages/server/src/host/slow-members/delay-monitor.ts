@@ -91,10 +91,11 @@ export class DelayMonitor {
     if (this.#timer?.isIdle === true) this.#schedule(false);
   }
 
-  /** The intervals are random, so that no rhythm of pauses can hide between the rounds. */
-  #schedule(isIdle: boolean): void {
+  /** The intervals are random, so that no rhythm of pauses can hide between the rounds. A late round shortens the next. */
+  #schedule(isIdle: boolean, lateMs = 0): void {
     const { clock } = this.#options;
-    const delayMs = Math.round((isIdle ? IDLE_ROUND_MS : ROUND_MS) * (0.5 + Math.random()));
+    const intervalMs = (isIdle ? IDLE_ROUND_MS : ROUND_MS) * (0.5 + Math.random());
+    const delayMs = Math.round(Math.max(ROUND_MS / 2, intervalMs - lateMs));
     const dueAtMs = clock.nowMs() + delayMs;
     this.#timer?.cancel();
     this.#timer = { isIdle, cancel: clock.after(delayMs, () => this.#runRound(dueAtMs), 'background') };
@@ -118,7 +119,7 @@ export class DelayMonitor {
     const activeMs = Math.max(0, this.#usedUntilMs - nowMs);
     for (const peer of this.#pinged.keys()) send(peer, { type: 'ping', dueAtMs: this.#dueAtMs, delayMs, activeMs });
     this.whySlow = this.#explainSlowness();
-    this.#schedule(nowMs >= this.#activeUntilMs && this.whySlow === null);
+    this.#schedule(nowMs >= this.#activeUntilMs && this.whySlow === null, nowMs - this.#dueAtMs);
     onRound();
   }
 
