@@ -47,6 +47,9 @@ jobs:
         scenario: [randomFaults, aimedFaults, divergedMember, embeddedState, lastingConditions, brokenLinks, soundLinks]
         include:
           - { scenario: overload, seeds: 200 }
+          - { scenario: slowMember, seeds: 200 }
+          - { scenario: equallySlow, seeds: 200 }
+          - { scenario: slowLeadership, seeds: 20 }
           - { scenario: registersOverload, seeds: 20 }
           - { scenario: pbftOverload, seeds: 20 }
     steps:

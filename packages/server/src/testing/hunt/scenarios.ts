@@ -299,7 +299,11 @@ export function createSlowMember(victims, overrides = {}) {
 
 export const slowMember = createSlowMember(['leader', 'leader', 'follower']);
 export const equallySlow = createSlowMember(['all', 'all', 'once']);
-export const slowLeadership = createSlowMember(['anyLeader'], { cause: 'pauses', calls: ['get'], intervalMs: 1_000 });
+export const slowLeadership = createSlowMember(['anyLeader'], {
+  cause: 'pauses',
+  calls: ['put', 'get'],
+  intervalMs: 1_000,
+});
 
 // ── embedded state machines ─────────────────────────────────────────────────────────────────────────────────────────
 

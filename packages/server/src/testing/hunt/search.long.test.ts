@@ -6,10 +6,12 @@ import {
   createAimedFaults,
   createDivergedMember,
   createOverload,
+  createSlowMember,
   divergedMember,
   embeddedState,
   lastingConditions,
   randomFaults,
+  slowLeadership,
 } from './scenarios.ts';
 
 /** The campaign workflow runs the full counts on many machines. */
@@ -19,6 +21,7 @@ test.each([
   ['a diverged member (I6)', divergedMember, { sample: 2, full: 15 }],
   ['embedded state', embeddedState, { sample: 6, full: 40 }],
   ['lasting conditions', lastingConditions, { sample: 1, full: 15 }],
+  ['slowness that follows the leader', slowLeadership, { sample: 1, full: 5 }],
 ])('the shipped member keeps its promises in the scenario %s', async (_, scenario, counts) => {
   const { violations } = await run(scenario, { seeds: seedCount(counts) });
   expect(violations).toEqual([]);
@@ -44,6 +47,20 @@ test.each([
     seconds: 5,
   });
   expect((await run(scenario, { seeds: seedCount({ sample: 1, full: 5 }) })).violations).toEqual([]);
+});
+
+test.each([
+  ['leader', { cause: 'pauses', calls: ['put', 'watch'] }],
+  ['follower', { cause: 'sync300', calls: ['put', 'register'] }],
+  ['all', { cause: 'narrowLinks', calls: ['put'] }],
+])('leadership and clients move only to quicker members, with slow members: %s, %j', async (victims, config) => {
+  const seeds = seedCount({ sample: 1, full: 10 });
+  expect((await run(createSlowMember([victims], config), { seeds })).violations).toEqual([]);
+});
+
+test('without autoTransfer, a slow leader stays and slows everybody', async () => {
+  const config = { cause: 'distance', calls: ['put'], options: { autoTransfer: false } };
+  expect((await play(createSlowMember(['leader'], config), 1)).violation).toMatchObject({ rule: 'Latency' });
 });
 
 test('a seed replays identically', async () => {

@@ -70,7 +70,7 @@ export class SlowMemberOracle extends Oracle {
       consensus: this.pick(['raft', 'paxos']),
       victims: this.pick(victims),
       cause,
-      calls: this.pick([['put'], ['put', 'get'], ['put', 'register']]),
+      calls: this.pick([['put'], ['put', 'get'], ['put', 'register'], ['put', 'watch']]),
       intervalMs: 400,
       valueBytes: cause === 'narrowLinks' ? 13_000 : 100,
       ...overrides,

@@ -1,4 +1,5 @@
 /** Three members on disks, and a fourth machine with one default client for each of them. */
+import { EventEmitter, once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@polder/client';
 import { startMember } from '../../embed/member/member.ts';
@@ -34,10 +35,19 @@ async function runClient(id) {
   const lease = await store.lease({ ttl: '15s', keepAlive: false });
   await store.put(`dead/${id}`, '', { lease });
   oracle.onClientReady();
+  const changes = new EventEmitter().setMaxListeners(0);
+  let watchedRevision = 0;
+  void (async () => {
+    for await ({ revision: watchedRevision } of store.watch(`watched/${id}`)) changes.emit('change');
+  })();
   const value = new Uint8Array(valueBytes);
   const calls = {
     put: () => store.put(`key/${id}`, value),
-    get: async () => (await store.get(`dead/${id}`)) ?? oracle.onLeaseExpired(),
+    get: async () => (await store.range({ prefix: 'dead/' })).entries.length === 0 && oracle.onLeaseExpired(),
+    watch: async () => {
+      const { revision } = await store.put(`watched/${id}`, '');
+      while (watchedRevision < revision) await once(changes, 'change');
+    },
     register: () => store.registers.write(`key/${id}`, value, { level: 'strong' }),
   };
   // Calls begin at random times, whether or not earlier ones have ended, so that pauses get their share of them.
