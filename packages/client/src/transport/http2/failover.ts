@@ -53,6 +53,8 @@ export class Failover {
   readonly #waiters = new Set<Waiter>();
   #current: MemberConnection | null = null;
   #comparison: Promise<MemberComparison> | null = null;
+  /** The connection to a slow member that was just left. Its token spares the next connection a login. */
+  #abandoned: MemberConnection | undefined;
   #clusterId = 0n;
   #isReconnecting = false;
 
@@ -121,6 +123,7 @@ export class Failover {
   leave({ address }: Endpoint, reason: string, endsCalls: boolean): void {
     for (const connection of this.#connections) {
       if (connection.endpoint.address !== address) continue;
+      if (connection === this.#current) this.#abandoned = connection;
       this.failOver(connection, reason);
       if (endsCalls) connection.close();
     }
@@ -166,6 +169,7 @@ export class Failover {
     const backoff = new Backoff(this.#options.clock);
     while (!this.#closeController.signal.aborted) {
       const connection = await this.#dialAny();
+      this.#abandoned = undefined;
       if (connection !== null) {
         this.#setCurrent(connection);
         break;
@@ -198,7 +202,7 @@ export class Failover {
   async #dial(endpoint: Endpoint): Promise<MemberConnection> {
     const { endpoints } = this.#options;
     try {
-      const connection = await this.#open(endpoint);
+      const connection = await this.#open(endpoint, this.#abandoned);
       this.#failures.delete(endpoint.address);
       return connection;
     } catch (error) {
