@@ -15,6 +15,7 @@ import { benchIdle, formatIdleTable, hadSpuriousElection } from './kv/idle.ts';
 import { benchKv, describeMachine, formatKvTable } from './kv/kv.ts';
 import { benchLinks, formatLinksTable } from './kv/links.ts';
 import { benchOverload, formatOverloadTable } from './kv/overload.ts';
+import { benchSlowMember, formatSlowMemberTable } from './kv/slow-member.ts';
 import { killAll, stopAll } from './kv/tracked-resources.ts';
 import { benchUp, formatStartupTable } from './kv/up.ts';
 import { benchLab } from './lab/lab.ts';
@@ -51,6 +52,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   ['failover', { isDefault: false, run: createRunner(benchFailover, formatFailoverTable) }],
   ['links', { isDefault: false, run: createRunner(benchLinks, formatLinksTable) }],
   ['overload', { isDefault: false, run: createRunner(benchOverload, formatOverloadTable) }],
+  ['slow-member', { isDefault: false, run: createRunner(benchSlowMember, formatSlowMemberTable) }],
   [
     'idle',
     {

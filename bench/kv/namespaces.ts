@@ -77,10 +77,17 @@ export function setLinkBroken(a: number, b: number, isBroken: boolean): void {
   setDirection(b, a);
 }
 
-/** Limits what a member receives from all its peers together. The link buffers 100 ms, and drops the rest. */
-export function limitBandwidth(id: number, rate: string): void {
+/** Limits what a member receives from all its peers together, or sends to them. The link buffers 100 ms, and drops the rest. */
+export function limitBandwidth(id: number, rate: string, direction: 'in' | 'out' = 'in'): void {
   const bucket = ['tbf', 'rate', rate, 'burst', '16kb', 'latency', '100ms'];
-  execFileSync('tc', ['qdisc', 'add', 'dev', `peer${id}`, 'root', ...bucket]);
+  if (direction === 'in') execFileSync('tc', ['qdisc', 'add', 'dev', `peer${id}`, 'root', ...bucket]);
+  else execFileSync('tc', ['-n', `m${id}`, 'qdisc', 'add', 'dev', 'peers', 'root', ...bucket]);
+}
+
+/** Stops and continues processes until they have ended, much as a container's quota does. */
+export function pauseRepeatedly(pids: readonly number[], pauseMs: number, runMs: number): void {
+  const loop = `while kill -STOP "$@"; do sleep ${pauseMs / 1_000}; kill -CONT "$@"; sleep ${runMs / 1_000}; done`;
+  spawn(...withParentDeathSignal('sh', ['-c', loop, 'sh', ...pids.map(String)]), { stdio: 'ignore' });
 }
 
 /** Runs `work` once all members acknowledge puts, and kills them afterwards. */

@@ -1,14 +1,20 @@
 /** Offers three members more writes than they can commit, at a fixed rate, through clients with default settings. */
-import { spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { type ClientError, connect, type RemoteStore } from '@polder/client';
-import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { etcdVersion } from '@polder/test-support/etcd-process';
 import { formatInteger, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import { type ComparedStore, installedStores, readResidentBytes } from './cluster.ts';
-import { clientUrl, limitBandwidth, readStatus, runInNamespace, setUpNetwork, withMembers } from './namespaces.ts';
+import {
+  clientUrl,
+  limitBandwidth,
+  pauseRepeatedly,
+  readStatus,
+  runInNamespace,
+  setUpNetwork,
+  withMembers,
+} from './namespaces.ts';
 
 const SCRIPT = fileURLToPath(import.meta.url);
 const IDS = [1, 2, 3];
@@ -30,12 +36,6 @@ function narrowLinks(): void {
   for (const id of IDS) limitBandwidth(id, '10mbit');
 }
 
-/** Lets the members run for 10 ms of every 100, as a container's quota does. */
-function limitProcessorTime(pids: readonly number[]): void {
-  const loop = 'while kill -STOP "$@"; do sleep 0.09; kill -CONT "$@"; sleep 0.01; done';
-  spawn(...withParentDeathSignal('sh', ['-c', loop, 'sh', ...pids.map(String)]), { stdio: 'ignore' });
-}
-
 const ROWS: Readonly<Record<string, Row>> = {
   twice: { title: '10 Mbit/s, 50 puts/s of 50 kB', valueBytes: 50_000, perSecond: 50, restrict: narrowLinks },
   tenfold: { title: '10 Mbit/s, 250 puts/s of 50 kB', valueBytes: 50_000, perSecond: 250, restrict: narrowLinks },
@@ -43,7 +43,7 @@ const ROWS: Readonly<Record<string, Row>> = {
     title: 'a tenth of the time, 1,000 puts/s of 256 B',
     valueBytes: 256,
     perSecond: 1_000,
-    restrict: limitProcessorTime,
+    restrict: (pids) => pauseRepeatedly(pids, 90, 10),
   },
 };
 

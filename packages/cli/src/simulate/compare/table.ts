@@ -17,10 +17,13 @@ export function formatComparison(results: readonly ProtocolMeasurements[], markd
     ['disk syncs per write', ({ commit }) => formatToTenths(commit.syncs)],
     ['one data centre: median, p99', ({ lan }) => `${formatMs(lan.p50Us)}, ${formatMs(lan.p99Us)}`],
     ['regions: median, p99', ({ regions }) => `${formatMs(regions.p50Us)}, ${formatMs(regions.p99Us)}`],
-    ...OUTAGE_FAULTS.map((fault): [string, (result: ProtocolMeasurements) => string] => [
-      `longest outage when ${fault}`,
-      ({ outagesUs }) => (outagesUs[fault] < OBSERVATION_WINDOW_US ? formatMs(outagesUs[fault]) : 'never recovers'),
-    ]),
+    // The gap between anybody's writes hides what the slow member's own clients suffer, so it is only in the JSON.
+    ...OUTAGE_FAULTS.filter((fault) => fault !== 'one member is slow').map(
+      (fault): [string, (result: ProtocolMeasurements) => string] => [
+        `longest outage when ${fault}`,
+        ({ outagesUs }) => (outagesUs[fault] < OBSERVATION_WINDOW_US ? formatMs(outagesUs[fault]) : 'never recovers'),
+      ],
+    ),
     [
       'messages per write, by cluster size',
       ({ growth }) => growth.map(({ members, messages }) => `${members}: ${Math.round(messages)}`).join(', '),
