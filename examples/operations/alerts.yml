@@ -113,6 +113,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} reaches peer {{ $labels.To }} only through other members"
+      - alert: PolderMemberSlow
+        expr: avg_over_time(polder_member_slow{job="polder"}[2m]) > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is far slower than another member: see polder status"
       - alert: PolderEventLoopBusy
         expr: rate(polder_event_loop_busy_seconds_total{job="polder"}[5m]) > 0.9
         for: 10m
