@@ -216,7 +216,9 @@ export function transactContract(start: StartFixture): void {
       },
       { timeout: '2s' },
     );
-    await expect(conflictingTxn).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied' });
+    // In real time, a stall can let the deadline pass during a commit. `time.long.test.ts` tells the two errors apart.
+    const error = await conflictingTxn.catch(({ code, outcome }) => `${code} ${outcome}`);
+    expect(error).toBeOneOf(['Conflict notApplied', 'Timeout unknown', 'Timeout notApplied']);
     expect((await store.get('a')).entry).toBeNull();
   });
 
