@@ -4,7 +4,7 @@
  */
 import { OperationError } from '../../base/errors.ts';
 import { toErrorFields } from '../sql/error-fields.ts';
-import { lateStatementError } from '../sql/misuse.ts';
+import { lateStatementError, returnedEarlyError } from '../sql/misuse.ts';
 import { checkStatement } from '../sql/rules.ts';
 import { splitStatements } from '../sql/tokens.ts';
 import type { StatementResult } from '../sql/types.ts';
@@ -13,6 +13,11 @@ import type { ExecuteStatement, Migration, MigrationPlan, PlannedMigration } fro
 import type { Rewrite, Rewriter, RunJob } from './rewrite.ts';
 
 const NO_RESULT: StatementResult = { columns: [], rows: [], changes: 0, lastInsertRowid: 0 };
+
+interface SourceProgress {
+  /** Whether a migration's function has issued a statement after it returned. */
+  hasLateStatement: boolean;
+}
 
 /** Runs the migrations that are not recorded yet, each in a separate batch. */
 export async function migrate(rewriter: Rewriter, plan: MigrationPlan): Promise<void> {
@@ -37,8 +42,11 @@ function createRewrite(migration: PlannedMigration, source: Migration): Rewrite 
     applyChanges: async (run, { shadow, replica }) => {
       await run({ type: 'beginMigration', shadowPath: shadow.path });
       try {
-        await runSource(source, run);
+        const progress: SourceProgress = { hasLateStatement: false };
+        await runSource(source, run, progress);
+        // Jobs are answered in order, so code that waits for an unawaited statement continues before this returns.
         await run({ type: 'checkMigration', path: replica.path });
+        if (progress.hasLateStatement) throw returnedEarlyError();
       } catch (error) {
         throw migrationFailedError(source.name, error);
       }
@@ -54,10 +62,11 @@ function shouldRun(text: string): boolean {
   return checkStatement(text, 'migration') !== 'foreignKeys';
 }
 
-async function runSource(source: Migration, run: RunJob): Promise<void> {
+async function runSource(source: Migration, run: RunJob, progress: SourceProgress): Promise<void> {
   if ('sql' in source) return run({ type: 'exec', statements: splitStatements(source.sql).filter(shouldRun) });
   let hasEnded = false;
   const execute: ExecuteStatement = async (text, values = [], { readBigInts = false } = {}) => {
+    progress.hasLateStatement = hasEnded;
     if (hasEnded) throw lateStatementError('migration');
     return shouldRun(text) ? run({ type: 'execute', text, values, readBigInts }) : NO_RESULT;
   };

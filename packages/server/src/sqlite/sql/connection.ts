@@ -3,7 +3,7 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { asError } from '../../base/errors.ts';
 import { isInTransaction } from './database.ts';
 import { prepareCounterReset } from './internal-tables.ts';
-import { lateStatementError } from './misuse.ts';
+import { lateStatementError, returnedEarlyError } from './misuse.ts';
 import { adaptBindings, detectNodeDefects } from './node-defects.ts';
 import { requireColumnSupport } from './requirements.ts';
 import { checkStatement, type SqlContext, type StatementKind } from './rules.ts';
@@ -69,7 +69,7 @@ export class ConnectionScope {
   #hasEnded = false;
   /** The kinds of statements that were compiled. */
   readonly statementKinds = new Set<StatementKind>();
-  /** Set if an error, such as one from `raise(rollback)`, has rolled back the whole transaction. */
+  /** Set if an error, such as one from `raise(rollback)`, has rolled back the transaction or forbids its commit. */
   rollbackError: Error | null = null;
   /** The last statement that SQLite could not compile. */
   lastInvalidSql: string | null = null;
@@ -147,7 +147,10 @@ export class ConnectionScope {
   }
 
   #runInScope<Value>(action: () => Value): Value {
-    if (this.#hasEnded) throw lateStatementError(this.#connection.context);
+    if (this.#hasEnded) {
+      this.rollbackError ??= returnedEarlyError();
+      throw lateStatementError(this.#connection.context);
+    }
     // After a rollback, further statements would run in autocommit mode.
     if (this.rollbackError !== null) throw this.rollbackError;
     try {

@@ -195,8 +195,7 @@ export class BatchExecutor {
         settleSkippedCall(call);
         continue;
       }
-      const result = call.context.runInAsyncScope(() => runner.run(call));
-      runs.push({ call, result: result instanceof Promise ? await result : result });
+      runs.push({ call, result: await call.context.runInAsyncScope(() => runner.run(call)) });
       if (runner.isTainted || runner.hasStorageError || this.#member.clock.nowMs() > deadlineMs) break;
     }
     return runs;

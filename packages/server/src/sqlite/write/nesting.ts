@@ -37,3 +37,8 @@ export function assertOutsideTransaction(): void {
   scope.rollbackError = nestedCallError();
   throw scope.rollbackError;
 }
+
+/** Lets an `async` wrapper end its transaction's statements at the moment at which the user's function has finished. */
+export function endCurrentScope(): void {
+  asyncScope.getStore()?.end();
+}

@@ -57,28 +57,26 @@ export class TransactionRunner {
     return this.#connection.database;
   }
 
-  /**
-   * Runs one call. Returns a promise only for an asynchronous function, and that promise settles before the event loop
-   * continues.
-   */
-  run(call: Call): RunResult | Promise<RunResult> {
+  /** Runs one call. The promise settles before the event loop continues. */
+  async run(call: Call): Promise<RunResult> {
     const scope = new ConnectionScope(this.#connection);
-    const commit = (result: unknown): RunResult => this.#commit(call, scope, result);
-    const rollBack = (error: unknown): RunResult => this.#rollBack(scope, error);
     this.#statements.begin.run();
     try {
       const args = call.args === null ? [] : (decodeValue(call.args) as unknown[]);
-      const result = runInScope(scope, call.run, [scope.sql, ...args]);
-      return isThenable(result) ? settleWithoutEventLoop(result).then(commit).catch(rollBack) : commit(result);
+      let result = runInScope(scope, call.run, [scope.sql, ...args]);
+      if (isThenable(result)) result = await settleWithoutEventLoop(result);
+      scope.end();
+      if (call.args !== null) result = copyResult(result);
+      // A statement that lacks an `await`, as in `forEach(async …)`, comes now and prevents the commit.
+      await new Promise<void>(afterMicrotasks);
+      return this.#commit(scope, result);
     } catch (error) {
-      return rollBack(error);
+      return this.#rollBack(scope, error);
     }
   }
 
-  #commit({ args }: Call, scope: ConnectionScope, result: unknown): RunResult {
-    scope.end();
+  #commit(scope: ConnectionScope, value: unknown): RunResult {
     if (scope.rollbackError !== null) throw scope.rollbackError;
-    const value = args === null ? result : copyResult(result);
     if (scope.statementKinds.has('schema')) this.#checkTempObjects();
     this.#statements.commit.run();
     this.isTainted ||= scope.statementKinds.has('setting');
@@ -152,8 +150,7 @@ async function settleWithoutEventLoop(promise: unknown): Promise<unknown> {
   let isSettled = false;
   const countDown = (remainingTicks: number): void => {
     if (isSettled) return;
-    // A `process.nextTick` callback that is scheduled from a microtask runs after all other microtasks.
-    if (remainingTicks > 0) return queueMicrotask(() => process.nextTick(countDown, remainingTicks - 1));
+    if (remainingTicks > 0) return afterMicrotasks(() => countDown(remainingTicks - 1));
     const problem = 'The transaction waited for something other than its own statements. Nothing was changed';
     reject(
       new OperationError(
@@ -169,4 +166,9 @@ async function settleWithoutEventLoop(promise: unknown): Promise<unknown> {
   } finally {
     isSettled = true;
   }
+}
+
+/** A `process.nextTick` callback that is scheduled from a microtask runs after all other microtasks. */
+export function afterMicrotasks(callback: () => void): void {
+  queueMicrotask(() => process.nextTick(callback));
 }

@@ -123,16 +123,29 @@ it('a prepared statement throws if used after its transaction ends, even inside 
     leakedStatement.run();
   });
   await reuseStatement();
-  expect(() => leakedStatement?.run()).toThrow(expect.objectContaining({ code: 'TransactionEnded' }));
+  expect(() => leakedStatement?.run()).toThrow(
+    expect.objectContaining({ code: 'TransactionEnded', outcome: 'unknown' }),
+  );
   await expect(reuseStatement()).rejects.toMatchObject({ code: 'TransactionEnded' });
   expect(await readTexts()).toHaveLength(1);
 });
 
-it('a forgotten await only emits a warning, but other unhandled rejections still end the process', () => {
+it('a transaction changes nothing if statements follow its return', async () => {
+  const { db, readTexts } = await startWithSchema();
+  const addTwice = async (sql) => {
+    await Promise.resolve(insertNote(sql, 'first'));
+    insertNote(sql, 'second');
+  };
+  const add = db.transaction('add twice', (sql) => void addTwice(sql).catch(() => undefined));
+  await expect(add()).rejects.toMatchObject({ code: 'TransactionEnded', outcome: 'notApplied' });
+  expect(await readTexts()).toEqual([]);
+});
+
+it('a forgotten await does not end the process, but other unhandled rejections do', () => {
   const run = (lateCode: string) => {
     const program = `const { replicatedSqlite } = await import(${JSON.stringify(new URL('../index.ts', import.meta.url))});
       const db = await replicatedSqlite({ dataDirectory: ${JSON.stringify(temporaryDirectory())} });
-      await db.transaction('forgets', (sql) => [1].forEach(async () => { await null; ${lateCode}; sql.prepare('select 1'); }))();
+      await db.transaction('forgets', (sql) => [1].forEach(async () => { await null; ${lateCode}; sql.prepare('select 1'); }))().catch(() => {});
       await db.close();`;
     return spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
   };
