@@ -1,10 +1,11 @@
-/** Drizzle's driver classes on top of an `Executor`. Results and errors match those of Drizzle's better-sqlite3 driver. */
+/** Drizzle's driver classes. Results and errors match those of Drizzle's better-sqlite3 driver. */
 import {
   entityKind,
   fillPlaceholders,
   type Logger,
   type Query,
   type RelationalSchemaConfig,
+  type SQL,
   type SQLWrapper,
 } from 'drizzle-orm';
 import type { ExtractTablesWithRelations } from 'drizzle-orm/relations';
@@ -18,9 +19,8 @@ import * as sqliteCore from 'drizzle-orm/sqlite-core';
 import * as drizzleUtils from 'drizzle-orm/utils';
 import type { SQLInputValue, StatementResult } from '../index.ts';
 import { requireOrm } from '../sql/requirements.ts';
-import { type Executor, narrowInteger, toRowArrays, toRowObjects } from './executor.ts';
-import type { Savepoints } from './savepoints.ts';
-import type { UnawaitedQueries } from './unawaited-queries.ts';
+import type { Attempt, RawQuery } from './drizzle-attempt.ts';
+import { narrowInteger, toRowArrays, toRowObjects } from './executor.ts';
 
 // The check precedes the classes, because other versions lack their base classes. The adapter takes such names from
 // namespaces: a missing named import would fail before any code runs.
@@ -51,10 +51,7 @@ export interface Settings<Tables extends Schema> {
 type NullableJoins = Record<string, boolean> | undefined;
 type SendQuery = <Value>(text: string, values: unknown[], map: (result: StatementResult) => Value) => Promise<Value>;
 const RAW_METHODS = ['run', 'all', 'get', 'values'] as const;
-interface RawQuery {
-  execute(): Promise<unknown>;
-  getQuery(): Query;
-}
+type RawMethod = (typeof RAW_METHODS)[number];
 type ResultMapper = (rows: unknown[][]) => unknown;
 
 /** Every Drizzle driver uses this function, but Drizzle's type declarations omit it. */
@@ -76,20 +73,12 @@ export class Session<Tables extends Schema> extends sqliteCore.SQLiteSession<
   readonly transaction: RunTransaction<Tables>;
   readonly #sendQuery: SendQuery;
 
-  constructor(
-    execute: Executor,
-    transaction: RunTransaction<Tables>,
-    { dialect, logger }: Settings<Tables>,
-    unawaited?: UnawaitedQueries,
-  ) {
+  constructor(send: Attempt['query'], transaction: RunTransaction<Tables>, { dialect, logger }: Settings<Tables>) {
     super(dialect);
     this.transaction = transaction;
     this.#sendQuery = (text, values, map) => {
-      const send = (): Promise<ReturnType<typeof map>> => {
-        logger?.logQuery(text, values);
-        return execute(text, values.map(toSqlValue)).then(map);
-      };
-      return unawaited === undefined ? send() : unawaited.start(text, send);
+      const log = (): void => logger?.logQuery(text, values);
+      return send(text, values.map(toSqlValue), map, log) as Promise<ReturnType<typeof map>>;
     };
   }
 
@@ -130,25 +119,29 @@ export class DrizzleTransaction<Tables extends Schema = Record<string, never>> e
 > {
   static override readonly [entityKind]: string = 'PolderTransaction';
 
-  constructor(savepoints: Savepoints, unawaited: UnawaitedQueries, settings: Settings<Tables>) {
-    // A nested transaction is a savepoint: if it throws, only its own changes are undone.
-    const runNested: RunTransaction<Tables> = (nested) =>
-      unawaited.start(null, () => savepoints.run(() => unawaited.call(nested, this)));
-    super('async', settings.dialect, new Session(savepoints.execute, runNested, settings, unawaited), settings.schema);
-    interceptRawQueries(this, (query) => unawaited.defer(() => query.getQuery().sql, query));
-    // This mode adds `.sync()` to relational queries. Code that calls it then learns of its missing `await`.
+  constructor(attempt: Attempt, settings: Settings<Tables>) {
+    const session: Session<Tables> = new Session(
+      attempt.query.bind(attempt),
+      (nested) => attempt.nest(nested, this) as never,
+      settings,
+    );
+    super('async', settings.dialect, session, settings.schema);
+    interceptRawQueries(this, (query, method) =>
+      attempt.rawQuery(query, () => session[method as 'run'](query.getSQL() as SQL)),
+    );
+    // This mode adds `.sync()` to relational queries.
     for (const builder of Object.values(this.query)) Object.assign(builder as object, { mode: 'sync' });
   }
 }
 
 /** Passes each query of `run`, `all`, `get` and `values` through `intercept`. These run only when they are awaited. */
 export function interceptRawQueries(
-  orm: Record<(typeof RAW_METHODS)[number], (query: SQLWrapper | string) => unknown>,
-  intercept: (query: RawQuery) => RawQuery,
+  orm: Record<RawMethod, (query: SQLWrapper | string) => unknown>,
+  intercept: (query: RawQuery, method: RawMethod) => unknown,
 ): void {
   for (const method of RAW_METHODS) {
     const create = orm[method].bind(orm);
-    orm[method] = (query) => intercept(create(query) as RawQuery);
+    orm[method] = (query) => intercept(create(query) as RawQuery, method);
   }
 }
 

@@ -10,13 +10,23 @@ import {
 import type { BatchItem, BatchResponse } from 'drizzle-orm/batch';
 import * as drizzleRelations from 'drizzle-orm/relations';
 import * as sqliteCore from 'drizzle-orm/sqlite-core';
-import { ANYTHING, checkArgument, fields, MILLISECONDS, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
+import {
+  ANYTHING,
+  checkArgument,
+  FUNCTION,
+  fields,
+  MILLISECONDS,
+  oneOf,
+  WELL_FORMED_STRING,
+} from '../../base/arguments.ts';
 import type { CallOptions } from '../../host/calls.ts';
-import type { MigrateOptions, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
+import type { MigrateOptions, ReplicatedSqlite, Sql, Transaction, TransactionOptions } from '../index.ts';
 import { DRIZZLE_TABLE } from '../migrations/folder-plan.ts';
 import { MIGRATE_FOLDER, RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { requireColumnSupport } from '../sql/requirements.ts';
+import { decodeValue, encodeValue } from '../write/call.ts';
 import { assertOutsideTransaction } from '../write/nesting.ts';
+import { type Attempt, runAttempts } from './drizzle-attempt.ts';
 import {
   DrizzleTransaction,
   interceptRawQueries,
@@ -28,7 +38,6 @@ import {
   toSqlValue,
 } from './drizzle-session.ts';
 import { clusterExecutor, DATABASE_VALIDATOR } from './executor.ts';
-import { type Connect, toTransactionFunction } from './transaction.ts';
 
 export type { DrizzleTransaction, RunResult };
 
@@ -72,13 +81,13 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
     const settings = toSettings(options);
     const callOptions = options.timeoutMs === undefined ? {} : { timeoutMs: options.timeoutMs };
     const transaction: RunTransaction<Tables> = async (run) =>
-      db[RUN_TRANSACTION](toTransactionFunction(connectWith(settings), run), callOptions);
-    super(
-      'async',
-      settings.dialect,
-      new Session(clusterExecutor(db, callOptions), transaction, settings),
-      settings.schema,
-    );
+      db[RUN_TRANSACTION](toTransactionFunction(settings, run), callOptions);
+    const execute = clusterExecutor(db, callOptions);
+    const send: Attempt['query'] = (text, values, map, log) => {
+      log();
+      return execute(text, values).then(map);
+    };
+    super('async', settings.dialect, new Session(send, transaction, settings), settings.schema);
     // Without an `await`, such a query would otherwise be dropped, and the rest of the transaction would commit.
     interceptRawQueries(this, (query) => {
       assertOutsideTransaction();
@@ -113,7 +122,7 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
     run: (tx: DrizzleTransaction<Tables>, ...args: Args) => Result,
     options: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
-    return this.$client.transaction(name, toTransactionFunction(connectWith(this.#settings), run), options);
+    return this.$client.transaction(name, toTransactionFunction(this.#settings, run), options);
   }
 }
 
@@ -162,6 +171,17 @@ function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOp
   };
 }
 
-function connectWith<Tables extends Schema>(settings: Settings<Tables>): Connect<DrizzleTransaction<Tables>> {
-  return (savepoints, unawaited) => new DrizzleTransaction(savepoints, unawaited, settings);
+function toTransactionFunction<Tables extends Schema, Args extends unknown[], Result>(
+  settings: Settings<Tables>,
+  run: (tx: DrizzleTransaction<Tables>, ...args: Args) => Result,
+): (sql: Sql, ...args: Args) => Promise<Awaited<Result>> {
+  checkArgument(FUNCTION, run, 'run');
+  return async (sql, ...args): Promise<Awaited<Result>> => {
+    // An attempt may change its arguments.
+    const copyArgs = (): unknown[] => (args.length === 0 ? args : (decodeValue(encodeValue(args)) as Args));
+    const result = await runAttempts(sql, (attempt) =>
+      attempt.call(run as never, new DrizzleTransaction(attempt, settings), ...copyArgs()),
+    );
+    return result as Awaited<Result>;
+  };
 }

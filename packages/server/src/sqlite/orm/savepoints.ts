@@ -68,6 +68,11 @@ export class Savepoints {
 
   readonly execute: Executor = (...statement) => this.#currentLevel().runStatements(() => this.#execute(...statement));
 
+  /** Whether a statement of the calling code would have to wait for a nested transaction. */
+  get isBlocked(): boolean {
+    return !this.#currentLevel().isIdle;
+  }
+
   get hasOpenSavepoint(): boolean {
     return !this.#root.isIdle;
   }

@@ -1,0 +1,256 @@
+/**
+ * Runs a Drizzle transaction, whether it was written for a synchronous or an asynchronous driver.
+ *
+ * Rows suit both styles, because they are real and can also be awaited. A missing row, the result of a nested
+ * transaction and the moment at which raw SQL runs depend on the style. Only a callback's return value proves its
+ * style, so an attempt that depended on a wrong assumption is rolled back and repeated. An error is always a promise,
+ * and a promise that nobody awaits fails the transaction.
+ */
+import { types } from 'node:util';
+import { promiseHooks } from 'node:v8';
+import { OperationError } from '../../base/errors.ts';
+import { ignoreRejection, isThenable } from '../../embed/state-machine/callbacks.ts';
+import type { SQLInputValue, Sql, StatementResult } from '../index.ts';
+import { executeStatement } from '../sql/execute.ts';
+import { afterMicrotasks } from '../write/transaction-runner.ts';
+import { canMakeAwaitable, copyPlain, makeAwaitable } from './awaitable.ts';
+import { Savepoints } from './savepoints.ts';
+import { finishTransaction } from './transaction.ts';
+
+/** Ends a loop such as `while (query.get())`, for which a promise is always true. */
+const MAX_UNAWAITED = 100_000;
+/** The source of a function that has no result, because its body is a block without `return`. */
+const PROCEDURE = /^[\w\s$(),]*(?:=>\s*)?\{(?!.*(?:\breturn\b|\[native code\]))/s;
+
+type Callback = (...args: never[]) => unknown;
+
+export interface RawQuery {
+  execute(): Promise<unknown>;
+  getSQL(): unknown;
+  getQuery(): { readonly sql: string };
+}
+
+/** The time from the call of a callback to its return. Code that runs outside every invocation is asynchronous. */
+interface Invocation {
+  readonly callback: Callback;
+  /** Positive inside an `async` function that the callback has called, also a transpiled one. */
+  pendingPromises: number;
+  /** Fixed at the first query. */
+  assumesAsync: boolean | undefined;
+  provedAsync: boolean;
+  dependsOnStyle: boolean;
+}
+
+/** Repeats `run` until every callback has run in its own style. Each callback causes at most one repetition. */
+export async function runAttempts(sql: Sql, run: (attempt: Attempt) => unknown): Promise<unknown> {
+  const asyncBySource = new Map<string, boolean>();
+  let firstError: unknown;
+  sql.prepare('savepoint polder_attempt').run();
+  for (;;) {
+    const attempt = new Attempt(sql, asyncBySource);
+    const [outcome] = await Promise.allSettled([(async () => await run(attempt))()]);
+    const misjudged = attempt.abandonIfMisjudged();
+    if (misjudged === undefined) return attempt.finish(outcome);
+    if (outcome.status === 'rejected') firstError ??= outcome.reason;
+    const source = String(misjudged.callback);
+    if (asyncBySource.has(source)) throw firstError ?? missingAwaitError('mixes promises with synchronous code');
+    asyncBySource.set(source, misjudged.provedAsync);
+    sql.prepare('rollback to polder_attempt').run();
+  }
+}
+
+export class Attempt {
+  readonly #sql: Sql;
+  readonly #asyncBySource: ReadonlyMap<string, boolean>;
+  readonly #savepoints = new Savepoints(async (text, values) =>
+    // What an abandoned attempt has left running never continues.
+    this.#isAbandoned ? new Promise<never>(() => undefined) : this.#execute(text, values),
+  );
+  readonly #awaitableResults = new WeakSet<object>();
+  /** The promises that nobody has awaited yet, with the error for the case that nobody does. */
+  readonly #unawaited = new Map<unknown, () => unknown>();
+  /** The raw queries that have not run yet. */
+  readonly #lazyQueries = new Set<RawQuery>();
+  /** The results of raw queries that ran before they were awaited, oldest first. */
+  readonly #eagerResults = new Map<unknown, Invocation>();
+  readonly #misjudged: Invocation[] = [];
+  #invocation: Invocation | null = null;
+  #isAbandoned = false;
+
+  constructor(sql: Sql, asyncBySource: ReadonlyMap<string, boolean>) {
+    this.#sql = sql;
+    this.#asyncBySource = asyncBySource;
+  }
+
+  /** Calls the callback of the transaction, or of a nested one. */
+  call(callback: Callback, ...args: unknown[]): unknown {
+    const outer = this.#invocation;
+    this.#invocation = null;
+    try {
+      return types.isAsyncFunction(callback) ? callback(...(args as never[])) : this.#observe(callback, args);
+    } finally {
+      this.#invocation = outer;
+    }
+  }
+
+  query(text: string, values: SQLInputValue[], map: (result: StatementResult) => unknown, log: () => void): unknown {
+    if (this.#isAsync()) this.#onReordered();
+    // The style is fixed by now, so the logger may create promises.
+    log();
+    const subject = `this query: ${text}`;
+    if (this.#isAbandoned || this.#savepoints.isBlocked)
+      return this.#requireAwait(subject, this.#savepoints.execute(text, values).then(map));
+    let value: unknown;
+    try {
+      value = map(this.#execute(text, values));
+    } catch (error) {
+      return this.#requireAwait(subject, Promise.reject(error));
+    }
+    if (canMakeAwaitable(value)) return this.#toAwaitable(value);
+    this.#dependOnStyle();
+    return this.#isAsync() ? this.#requireAwait(subject, Promise.resolve(value)) : value;
+  }
+
+  /** Synchronous drivers run raw SQL at once, and asynchronous ones when it is awaited. */
+  rawQuery(lazy: RawQuery, runNow: () => unknown): unknown {
+    if (!this.#isAsync()) {
+      const result = runNow();
+      this.#eagerResults.set(result, this.#invocation as Invocation);
+      return result;
+    }
+    this.#dependOnStyle();
+    this.#lazyQueries.add(lazy);
+    // Drizzle calls `getSQL` for a subquery.
+    for (const method of ['execute', 'getSQL'] as const) {
+      const use = lazy[method].bind(lazy);
+      lazy[method] = () => {
+        this.#lazyQueries.delete(lazy);
+        return use() as never;
+      };
+    }
+    return lazy;
+  }
+
+  /** Runs a nested transaction. If it throws, only its own changes are undone. */
+  nest(callback: Callback, tx: unknown): unknown {
+    // The style must be fixed before the savepoint creates promises.
+    const isAsync = this.#isAsync();
+    const returned: unknown[] = [];
+    const ended = ignoreRejection(this.#savepoints.run(() => (returned[0] = this.call(callback, tx))));
+    if (returned.length > 0 && !isThenable(returned[0])) {
+      this.#dependOnStyle();
+      if (!isAsync) return returned[0];
+    }
+    return this.#requireAwait('a nested transaction', ended, PROCEDURE.test(String(callback)));
+  }
+
+  /** Returns the first invocation that depended on a wrong assumption. */
+  abandonIfMisjudged(): Invocation | undefined {
+    const misjudged = this.#misjudged.find(({ dependsOnStyle }) => dependsOnStyle);
+    this.#isAbandoned = misjudged !== undefined;
+    return misjudged;
+  }
+
+  async finish(outcome: PromiseSettledResult<unknown>): Promise<unknown> {
+    if (outcome.status === 'fulfilled') finishTransaction(this.#savepoints);
+    // Unawaited promises settle meanwhile, so that their errors are known.
+    if (this.#unawaited.size > 0) await new Promise<void>(afterMicrotasks);
+    for (const createError of this.#unawaited.values()) throw createError();
+    if (outcome.status === 'rejected') throw outcome.reason;
+    for (const query of this.#lazyQueries) throw missingAwaitError(`never ran this query: ${query.getQuery().sql}`);
+    return outcome.value;
+  }
+
+  #observe(callback: Callback, args: unknown[]): unknown {
+    const assumesAsync = this.#asyncBySource.get(String(callback));
+    const invocation: Invocation = {
+      callback,
+      assumesAsync,
+      pendingPromises: 0,
+      provedAsync: false,
+      dependsOnStyle: false,
+    };
+    this.#invocation = invocation;
+    const stopCounting = promiseHooks.createHook({
+      init: () => invocation.pendingPromises++,
+      settled: () => invocation.pendingPromises--,
+    });
+    try {
+      const result = callback(...(args as never[])) as object;
+      if (this.#awaitableResults.has(result)) return copyPlain(result);
+      // Both styles may return a query.
+      invocation.provedAsync ||= isThenable(result) && !this.#unawaited.has(result) && !('getSQL' in result);
+      return result;
+    } catch (error) {
+      // This is how `.then` fails on a missing row.
+      invocation.provedAsync ||= error instanceof TypeError && invocation.assumesAsync === false;
+      this.#onReordered();
+      throw error;
+    } finally {
+      stopCounting();
+      if (invocation.provedAsync !== invocation.assumesAsync) this.#misjudged.push(invocation);
+    }
+  }
+
+  #execute(text: string, values: readonly SQLInputValue[]): StatementResult {
+    return executeStatement(this.#sql, { text, values, readBigInts: true });
+  }
+
+  #isAsync(): boolean {
+    const invocation = this.#invocation;
+    return invocation === null || (invocation.assumesAsync ??= invocation.pendingPromises > 0);
+  }
+
+  #dependOnStyle(): void {
+    if (this.#invocation !== null) this.#invocation.dependsOnStyle = true;
+  }
+
+  /** Notes that an asynchronous driver would not yet have run the eager queries. */
+  #onReordered(): void {
+    for (const invocation of this.#eagerResults.values()) invocation.dependsOnStyle = true;
+    this.#eagerResults.clear();
+  }
+
+  #onAwaited(result: unknown): void {
+    if (this.#unawaited.delete(result) && this.#invocation?.assumesAsync) this.#invocation.provedAsync = true;
+    const [oldest] = this.#eagerResults.keys();
+    if (this.#eagerResults.delete(result) && result !== oldest) this.#onReordered();
+  }
+
+  #toAwaitable(result: object): object {
+    this.#awaitableResults.add(result);
+    return makeAwaitable(result, async () => {
+      this.#onAwaited(result);
+      return copyPlain(result);
+    });
+  }
+
+  /** With `hasNoResult`, only an error must be awaited. */
+  #requireAwait(subject: string, promise: Promise<unknown>, hasNoResult = false): object {
+    const createError = (): Error => missingAwaitError(`needs the result of ${subject}`);
+    if (this.#unawaited.size >= MAX_UNAWAITED) throw createError();
+    // The prototype keeps `instanceof Promise` true. For a native promise, `await` would bypass `then`.
+    const handle = makeAwaitable(Object.create(Promise.prototype) as object, () => {
+      this.#onAwaited(handle);
+      return promise;
+    });
+    this.#unawaited.set(handle, createError);
+    promise.then(
+      () => hasNoResult && this.#unawaited.delete(handle),
+      (error: unknown) => this.#unawaited.has(handle) && this.#unawaited.set(handle, () => explainUncaught(error)),
+    );
+    return handle;
+  }
+}
+
+/** The error keeps its class and code, because a synchronous driver throws the same one if nothing catches it. */
+function explainUncaught(error: unknown): unknown {
+  const hint = ' (without an await, the transaction could not catch this)';
+  if (error instanceof Error && !error.message.endsWith(hint)) Reflect.set(error, 'message', error.message + hint);
+  return error;
+}
+
+function missingAwaitError(problem: string): OperationError {
+  const message = `The transaction's function ${problem}. Make the function async, and await each query.`;
+  return new OperationError('MissingAwait', 'notApplied', message);
+}
