@@ -5,10 +5,14 @@ import { OperationError } from '../../base/errors.ts';
 import { quoteName } from '../sql/database.ts';
 import { hashSql, hasTable, type MigrationRecord } from '../sql/internal-tables.ts';
 import { leadingWords, splitStatements } from '../sql/tokens.ts';
-import { type FolderMigration, readMigrations } from './folder.ts';
+import { type FolderMigration, readFolder, type Unsupported } from './folder.ts';
 import { type Migration, type MigrationPlan, planMigrations } from './migration.ts';
+import { assertNoOtherHistory } from './other-tools-history.ts';
 
 export const DRIZZLE_TABLE = '__drizzle_migrations';
+/** Releases up to 0.4.0 passed over numbered files in silence, and those up to 0.5.0 over stray SQL files. */
+const CHECKED_PREFIXES: Readonly<Record<Unsupported, string>> = { numbered: 'checked:', stray: 'checked-sql:' };
+const UNSUPPORTED_KINDS = Object.keys(CHECKED_PREFIXES) as Unsupported[];
 
 interface DrizzleRow {
   readonly hash: string;
@@ -21,31 +25,50 @@ export async function planFolder(
   baseline?: string,
   drizzleTable?: string,
 ): Promise<MigrationPlan> {
-  const files = await readMigrations(folder);
+  const { migrations: files, ignored } = await readFolder(folder);
   const isDrizzle = drizzleTable !== undefined;
   const table = drizzleTable ?? DRIZZLE_TABLE;
   if (isDrizzle && !files.every(({ when }) => Number.isSafeInteger(when))) {
     const problem = `The folder ${String(folder)} has no meta/_journal.json with a time for each migration`;
     throw new PolderError('InvalidMigrationFolder', `${problem}. Use db.migrateFolder for other layouts.`);
   }
-  const migrations = planMigrations(files, baseline).map((planned, index) => {
+  const migrations = planMigrations(files, baseline || undefined).map((planned, index) => {
     const file = files[index] as FolderMigration;
     const recordingSql = prependRecord(file, table);
     const source = planned.source && toSource(file, isDrizzle ? recordingSql : file.sql);
     // A journal lists its files, so none is unsupported.
-    const extraRecords = file.when === undefined ? [toCheckedRecord(file.name)] : [];
+    const extraRecords =
+      file.when === undefined ? UNSUPPORTED_KINDS.map((kind) => toCheckedRecord(kind, file.name)) : [];
+    // An earlier release may have run a stray file, under the name without its suffix.
+    const aliases = [file.name, ...(file.unsupported === 'stray' ? [file.name.replace(/(?:\.up)?\.sql$/i, '')] : [])];
     // 0.3.0 recorded the digest of the longer text.
-    return { ...planned, source, extraRecords, formerDigest: hashSql(recordingSql) };
+    return {
+      ...planned,
+      aliases,
+      isUnread: file.unsupported !== undefined,
+      source,
+      extraRecords,
+      formerDigest: hashSql(recordingSql),
+    };
   });
   return {
     migrations,
     isList: true,
-    findPassedOver: (isRecorded) => findPassedOver(files, isRecorded),
+    warnings: ignored.map((path) => ({
+      code: 'MigrationSkipped',
+      message: `The file ${JSON.stringify(path)} does not run, because the tool of its folder leaves it out. Make it a migration, or move it out of the folder.`,
+    })),
+    findPassedOver: (isRecorded) =>
+      new Set(UNSUPPORTED_KINDS.flatMap((kind) => findPassedOver(kind, files, isRecorded))),
     findAppliedElsewhere(database, isRecorded) {
       const { applied, orphanRows, isSquashed } = matchRows(files, readRows(database, table));
       if (baseline === undefined && isDrizzle)
         for (const name of findSquashed(files, orphanRows, applied, isRecorded)) applied.add(name);
       const baselineIndex = files.findIndex(({ name }) => name === baseline);
+      const names = files.map(({ name }) => name);
+      const isKnown = applied.size > 0 || (isDrizzle && orphanRows.length > 0) || names.some(isRecorded);
+      if (baseline === undefined && !isKnown) assertNoOtherHistory(database, names);
+      assertClearOrder(files.slice(Math.max(0, baselineIndex)).filter(({ name }) => !isRecorded(name)));
       const doubtful = findOvertaken(files, applied, isRecorded).filter((file) => files.indexOf(file) > baselineIndex);
       const isConfirmed = baseline !== undefined && doubtful[0] === files[baselineIndex + 1];
       if (doubtful.length > 0 && !isConfirmed)
@@ -68,21 +91,36 @@ function toSource({ name, refusal }: FolderMigration, sql: string): Migration {
  * The record that no unsupported file was passed over on the way to a migration. It has a digest of its own, so that
  * no release mistakes it for a vanished function or a renamed migration.
  */
-function toCheckedRecord(migrationName: string): MigrationRecord {
-  const name = `checked:${migrationName}`;
+function toCheckedRecord(kind: Unsupported, migrationName: string): MigrationRecord {
+  const name = CHECKED_PREFIXES[kind] + migrationName;
   return { name, digest: hashSql(name) };
 }
 
 /**
- * Returns the unsupported files that a release up to 0.4.0 has passed over, so that its database still starts: those
+ * Returns the unsupported files that an earlier release has passed over, so that its database still starts: those
  * before a migration that it applied, and those at the end until the folder gets a new migration.
  */
-function findPassedOver(files: readonly FolderMigration[], isRecorded: (name: string) => boolean): Set<string> {
+function findPassedOver(
+  kind: Unsupported,
+  files: readonly FolderMigration[],
+  isRecorded: (name: string) => boolean,
+): string[] {
   const isUnchecked = ({ name }: FolderMigration): boolean =>
-    isRecorded(name) && !isRecorded(toCheckedRecord(name).name);
-  const isUnchanged = files.every((file) => file.isUnsupported || isUnchecked(file));
+    isRecorded(name) && !isRecorded(toCheckedRecord(kind, name).name);
+  const isUnchanged = files.every((file) => file.unsupported || isUnchecked(file));
   const passed = isUnchanged ? files : files.slice(0, files.findLastIndex(isUnchecked) + 1);
-  return new Set(passed.filter(({ isUnsupported }) => isUnsupported).map(({ name }) => name));
+  return passed.filter(({ unsupported }) => unsupported === kind).map(({ name }) => name);
+}
+
+function assertClearOrder(pending: readonly FolderMigration[]): void {
+  const file = pending.find(({ rival }) => rival !== undefined);
+  if (file === undefined) return;
+  const problem = `The migrations ${JSON.stringify(file.name)} and ${JSON.stringify(file.rival)} could be meant in either order. Nothing was changed`;
+  throw new OperationError(
+    'MigrationRefused',
+    'notApplied',
+    `${problem}. Begin their names with different numbers of the same length.`,
+  );
 }
 
 /** The record comes first, because a comment at the end of the file could swallow it. */

@@ -3,7 +3,9 @@ import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
-import { readMigrations } from './folder.ts';
+import { readFolder } from './folder.ts';
+
+const readMigrations = async (path) => (await readFolder(path)).migrations;
 
 function createFolder(files: Record<string, string | Uint8Array>): string {
   const folder = temporaryDirectory();
@@ -61,7 +63,7 @@ it.each([
   ['-- Up', '-- Down'],
   ['', '-- Down'],
   ['-- Up Migration', '-- Down Migration'],
-  ['---- up migration', '---- down migration: drops t'],
+  ['---- up migration', '---- down migration ----'],
   ['--+goose up', '--+goose down'],
   ['-- +migrate Up notransaction', '-- +migrate Down notransaction'],
   ['-- migrate:up\n-- Up\n-- down', '-- migrate:down transaction:false'],

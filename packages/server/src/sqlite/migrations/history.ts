@@ -32,7 +32,7 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
   const vanishedByDigest = Map.groupBy(vanished, ({ digest }) => digest);
   const records: MigrationRecord[] = [];
   const migrations: PlannedMigration[] = [];
-  const warnings: MigrationWarning[] = [];
+  const warnings: MigrationWarning[] = [...(plan.warnings ?? [])];
   const baseline = plan.migrations.findLast(({ source }) => source === null);
   const isBaselineOld = baseline !== undefined && findDigest(machine, baseline) !== null;
   for (const migration of plan.migrations) {
@@ -40,7 +40,7 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
     const subject = `The migration ${JSON.stringify(name)}`;
     const recordedDigest = findDigest(machine, migration);
     if (recordedDigest !== null) {
-      if (source?.name !== name || ['', digest, formerDigest].includes(recordedDigest)) continue;
+      if (source?.name !== name || migration.isUnread || ['', digest, formerDigest].includes(recordedDigest)) continue;
       const message = `${subject} was edited after it ran, and does not run again. Add a new one instead.`;
       warnings.push({ code: 'MigrationEdited', message });
       continue;

@@ -31,7 +31,8 @@ export interface MigrationProgress {
 export interface MigrateOptions extends CallOptions {
   /**
    * The name of the last migration that has already been applied to an existing database. That migration and all
-   * earlier ones are recorded without being run. A database without tables is refused.
+   * earlier ones are recorded without being run. A database without tables is refused. For a folder, the empty string
+   * says that the database has none of its migrations.
    */
   readonly baseline?: string;
   /** Called when the stage changes, and twice a second. */
@@ -43,6 +44,8 @@ export interface PlannedMigration extends MigrationRecord {
   readonly aliases: readonly string[];
   /** Another digest under which the same SQL may be recorded. */
   readonly formerDigest?: string;
+  /** True if the digest is not that of the migration's SQL. */
+  readonly isUnread?: boolean;
   /** What to record together with the migration. */
   readonly extraRecords?: readonly MigrationRecord[];
   /** The migration to run, or null if it is recorded without being run. */
@@ -58,6 +61,7 @@ export interface MigrationPlan {
   readonly migrations: readonly PlannedMigration[];
   /** Whether the caller has listed its migrations, so that a recorded name that is missing has vanished. */
   readonly isList: boolean;
+  readonly warnings?: readonly MigrationWarning[];
   /** Returns the names of the migrations that cannot run, and that an earlier release has skipped without a record. */
   readonly findPassedOver?: (isRecorded: (name: string) => boolean) => ReadonlySet<string>;
   /** Returns the names of the migrations that another tool has applied, and whether the list was squashed since. */

@@ -2,10 +2,14 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: The SQL has the placeholders of goose and Flyway.
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { queryColumn, startSingleMember } from '../cluster.test-support.ts';
-import { readMigrations } from './folder.ts';
+import { readFolder } from './folder.ts';
+import { assertNoOtherHistory } from './other-tools-history.ts';
+
+const readMigrations = async (path) => (await readFolder(path)).migrations;
 
 type Files = Record<string, string>;
 
@@ -79,6 +83,30 @@ it.each<[string, Files, RegExp]>([
   ['1_a', { '1_a.sql': `-- Up\n-- Down\n-- up\n${log('down')}` }, /second up marker/],
   ['1_a', { '1_a.sql': `-- Up\n-- down payments\n${log('a')}-- Down` }, /may begin a down section/],
   ['1_a', { '1_a.sql': `-- goose Up\n-- goose Down\n${log('down')}` }, /may begin a down section/],
+  ...[
+    '-- +micrate Down',
+    '-- //@UNDO',
+    '-- !Downs',
+    '-- === Down migration ===',
+    '/* rollback */',
+    '-- name: down',
+    '---- create above / drop below ----',
+    '-- Down migration',
+    '-- Down migration is not possible',
+  ].map((comment): [string, Files, RegExp] => [
+    '1_a',
+    { '1_a.sql': `${log('a')}${comment}\n${log('b')}` },
+    /may begin a down/,
+  ]),
+  ...['-- Down migration: none', '-- Up migration\n-- Down migration', `${DBMATE}-- migrate:down is not needed`].map(
+    (header): [string, Files, RegExp] => ['1_a', { '1_a.sql': `${header}\n${log('a')}` }, /may begin a down/],
+  ),
+  ['1_a', { '1_a.up.sql': `${log('a')}-- Down\n${log('b')}` }, /would also run/],
+  ...['U2__b.sql', '2.do.rollback.sql', '2_b.down.sql', '1_a.down.1.sql', '1_down_a.sql', 'rollback_1.sql'].map(
+    (name): [string, Files, RegExp] => [name, { '1_a.sql': '', [name]: '' }, /not the twin/],
+  ),
+  ['later/2_b.sql', { '1_a.sql': '', 'later/2_b.sql': '' }, /top-level/],
+  ['1_a/data.sql', { '1_a/up.sql': '', '1_a/data.sql': '' }, /cannot run it/],
 ])('refuses only %s of %j', async (name, files, refusal) => {
   const migrations = await readMigrations(writeFiles(files));
   expect(migrations.filter((migration) => migration.refusal !== undefined)).toMatchObject([
@@ -94,6 +122,9 @@ it.each<Files>([
   { '1-a.sql': `${log('before')}-- Up\n-- Down` },
   { '1_a.sql': log('${a}'), '1_b.sql': '', 'seed.sql': '' },
   { 'migration_lock.toml': '', '1_a/migration.sql': '', '2_notes.txt': '' },
+  { '1_create_a.up.sql': '', '1_drop_a.down.sql': '', '2_b.up.sql': '', 'down/2_b.sql': '' },
+  { '1_a.sql': `-- Rollback SQL:\n-- delete from log;\n${log('a')}-- scale down\n${log('b')}`, '2_revert_a.sql': '' },
+  { '1_a.sql': `${log('a')}-- Rollback\n-- delete from log;\n-- Down migration: none` },
 ])('refuses nothing of %j', async (files) => {
   expect((await readMigrations(writeFiles(files))).flatMap(({ refusal }) => refusal ?? [])).toEqual([]);
 });
@@ -152,4 +183,109 @@ describe('a folder that 0.4.0 has applied', () => {
     await db.migrateFolder(folder);
     expect(await readLog()).toEqual(['1', '3', '5']);
   });
+});
+
+it('runs the whole of an up file whose header mentions its down migration', async () => {
+  const { db, readLog } = await start();
+  await db.migrateFolder(writeFiles({ '1_a.up.sql': `-- Up migration\n-- Down migration: see the twin\n${log('1')}` }));
+  expect(await readLog()).toEqual(['1']);
+});
+
+it('warns of SQL files that the tool of the folder leaves out', async () => {
+  const { db, readLog, listWarnings } = await start();
+  await db.migrateFolder(writeFiles({ '1_a.sql': GOOSE + log('1'), 'old/2_a.sql': GOOSE + log('2') }));
+  expect([await readLog(), listWarnings()]).toEqual([['1'], ['MigrationSkipped']]);
+});
+
+it.each([
+  ['20240301_c 20240101120000_b', false],
+  ['1_a 1.1_b', false],
+  ['1_a 1_1_b', false],
+  ['1.5_a 1.25_b', false],
+  ['1_a 1_B', false],
+  ['002_a 0010_b', false],
+  ['2024-12-01_a 20240101_b', false],
+  ['1_a 2_b 10_c seed', true],
+  ['001_a 001a_b 002_a 002_b', true],
+  ['v1.9 v1.10 v2.0', true],
+  ['0001_a 20240101_b', true],
+  ['20240301_c.up 20240101120000_b.up', true],
+])('the order of %s is clear: %s', async (names, isClear) => {
+  const folder = writeFiles(Object.fromEntries(names.split(' ').map((name) => [`${name}.sql`, ''])));
+  expect((await readMigrations(folder)).every(({ rival }) => rival === undefined)).toBe(isClear);
+});
+
+it('runs nothing of a folder whose order is unclear, unless those migrations are applied', async () => {
+  const { db, readLog } = await start();
+  const folder = writeFiles({ '0_a.sql': log('0'), '1_a.sql': log('a'), '1_B.sql': log('B') });
+  await expect(db.migrateFolder(folder)).rejects.toMatchObject(refusalOf('1_B'));
+  await db.migrate({ name: '1_a', sql: log('a') });
+  await db.migrateFolder(folder);
+  expect(await readLog()).toEqual(['a', '0', 'B']);
+});
+
+it('opens a folder that 0.5.0 has applied, with the SQL files that it skipped or ran by mistake', async () => {
+  const { db, readLog, listWarnings } = await start();
+  const applied = ['1_a', '1_a.down.1', '3_a'];
+  await db.migrate(
+    applied.flatMap((name) => [
+      { name, sql: log(name) },
+      { name: `checked:${name}`, sql: `-- ${name}` },
+    ]),
+  );
+  const files = Object.fromEntries(applied.map((name) => [`${name}.sql`, log(name)]));
+  const folder = writeFiles({ ...files, '2.do.rollback.sql': log('2'), '4_a.sql': log('4') });
+  await db.migrateFolder(folder);
+  expect([await readLog(), listWarnings()]).toEqual([[...applied, '4'], ['MigrationSkipped']]);
+  writeFiles({ '5.do.rollback.sql': '' }, folder);
+  await expect(db.migrateFolder(folder)).rejects.toMatchObject(refusalOf('5.do.rollback.sql'));
+});
+
+describe("another tool's history", () => {
+  const table = (definition, values) => `create table ${definition}; insert into ${definition} values ${values}`;
+  const check = (sql) => () => {
+    const database = new DatabaseSync(':memory:');
+    database.exec(sql);
+    assertNoOtherHistory(database, ['001_a', '002_b', '003_c']);
+  };
+
+  it.each([
+    table('goose_db_version (id, version_id, is_applied)', '(1, 0, 1), (2, 1, 1), (3, 2, 1), (4, 3, 1), (5, 3, 0)'),
+    table('schema_migrations (version, dirty)', '(2, 0)'),
+    table('gorp_migrations (id)', "('001_a.sql'), ('002_b.sql')"),
+    table('flyway_schema_history (installed_rank, version, success)', "(7, '2', 1), (8, '3', 0)"),
+    table('_prisma_migrations (id, migration_name, finished_at)', "('3f', '002_b', 1), ('1e', '003_c', null)"),
+    table('migrations (id, name)', "(1, 'a'), (2, 'b')"),
+    table('shop_migration_log (file)', "('db/002_b.sql')"),
+    'pragma user_version = 2',
+  ])('suggests a baseline after %s', (sql) => expect(check(sql)).toThrow('seems to be "002_b"'));
+
+  it.each([
+    table('goose_db_version (version_id)', '(0)'),
+    table('bird_migrations (id)', '(1)'),
+    'create table migrations (id)',
+  ])('is not assumed after %s', (sql) => expect(check(sql)).not.toThrow());
+
+  it.each([
+    ['001_a', ['2']],
+    ['', ['1', '2']],
+  ])('is settled by the baseline "%s"', async (baseline, expected) => {
+    const { db, readLog } = await start();
+    await db.migrate(table('schema_migrations (version)', '(1)'));
+    const folder = writeFiles({ '001_a.sql': log('1'), '002_b.sql': log('2') });
+    await expect(db.migrateFolder(folder)).rejects.toMatchObject(refusalOf('001_a'));
+    await db.migrateFolder(folder, { baseline });
+    await db.migrateFolder(folder);
+    expect(await readLog()).toEqual(expected);
+  });
+});
+
+it('a migration changes nothing if its function returns before its last statement', async () => {
+  const { db, readLog } = await start();
+  const run = async (execute) =>
+    void execute(log('1'))
+      .then(() => execute(log('2')))
+      .catch(() => undefined);
+  await expect(db.migrate({ name: 'a', run })).rejects.toMatchObject({ code: 'MigrationFailed' });
+  expect(await readLog()).toEqual([]);
 });

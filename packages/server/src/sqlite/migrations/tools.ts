@@ -3,6 +3,7 @@
  * that the tool would skip or run differently.
  */
 import { tokenize } from '../sql/tokens.ts';
+import { compareText, compareVersions } from './order.ts';
 import type { ParsedFile } from './sections.ts';
 
 export interface SqlFile extends ParsedFile {
@@ -21,8 +22,8 @@ export interface Tool {
   readonly compare?: (a: string, b: string) => number;
   /** Returns a refusal if the tool changes the SQL before it runs it. */
   readonly checkSql?: (sql: string) => string | undefined;
-  /** Whether the tool also finds migrations in subfolders. */
-  readonly isRecursive?: boolean;
+  /** Whether the tool is known to skip subfolders. */
+  readonly skipsSubfolders?: boolean;
 }
 
 const TOOLS: readonly Tool[] = [
@@ -33,8 +34,16 @@ const TOOLS: readonly Tool[] = [
     example: '1_users.sql',
     compare: (a, b) => compareVersions(a, b, /^\d+/),
     checkSql: checkEnvsub,
+    skipsSubfolders: true,
   },
-  { name: 'dbmate', signature: /^migrate:/i, files: /^\d.*\.sql$/, example: '1_users.sql', compare: compareText },
+  {
+    name: 'dbmate',
+    signature: /^migrate:/i,
+    files: /^\d.*\.sql$/,
+    example: '1_users.sql',
+    compare: compareText,
+    skipsSubfolders: true,
+  },
   {
     name: 'sql-migrate',
     signature: /^\+migrate/i,
@@ -42,15 +51,15 @@ const TOOLS: readonly Tool[] = [
     example: '1_users.sql',
     compare: (a, b) => compareVersions(a, b, /^\d+/) || compareText(a, b),
     checkSql: checkCommentsInStrings,
+    skipsSubfolders: true,
   },
   {
     name: 'Flyway',
     signature: /^V\d[\d._]*__/,
     files: /^V\d[\d._]*(?:__.*)?\.sql$/,
     example: 'V1__users.sql',
-    compare: (a, b) => compareVersions(a, b, /(?<=^V)\d+(?:[._]\d+)*/),
+    compare: (a, b) => compareVersions(a, b, /(?<=^[UV])\d+(?:[._]\d+)*/),
     checkSql: checkPlaceholders,
-    isRecursive: true,
   },
   // node-pg-migrate, the `sqlite` package, golang-migrate and Postgrator, whose forms people also write by hand.
   {
@@ -82,22 +91,6 @@ export function checkFile(tool: Tool | undefined, file: SqlFile, files: readonly
     return `it has the version of ${previous}, which ${tool.name} does not allow. Renumber it.`;
   const author = TOOLS.find(({ signature }) => signature.test(marker));
   return (author?.checkSql ?? tool?.checkSql)?.(sql) ?? checkDependencies(sql, files.slice(index + 1));
-}
-
-function compareText(a: string, b: string): number {
-  return Number(a > b) - Number(a < b);
-}
-
-/** Compares the versions that `pattern` finds, part by part. Names without a version come last. */
-function compareVersions(a: string, b: string, pattern: RegExp): number {
-  const partsA = pattern.exec(a)?.[0].split(/[._]/);
-  const partsB = pattern.exec(b)?.[0].split(/[._]/);
-  if (partsA === undefined || partsB === undefined) return Number(partsA === undefined) - Number(partsB === undefined);
-  for (let index = 0; index < Math.max(partsA.length, partsB.length); index++) {
-    const difference = BigInt(partsA[index] ?? 0) - BigInt(partsB[index] ?? 0);
-    if (difference !== 0n) return Number(difference);
-  }
-  return 0;
 }
 
 /** Polder does not substitute, because the result would depend on which member runs the migration. */

@@ -13,12 +13,12 @@ const CLOSING_DELIMITERS: Readonly<Record<string, string>> = { "'": "'", '"': '"
 const WRITE_VERBS = new Set(['insert', 'replace', 'update', 'delete']);
 const READ_VERBS = new Set(['select', 'values']);
 
-/** Skips comments. `onLineComment` is called with the offset of each `--` comment. */
-export function* tokenize(text: string, onLineComment?: (offset: number) => void): Generator<Token> {
+/** Skips comments. `onComment` is called with the offset of each. */
+export function* tokenize(text: string, onComment?: (offset: number) => void): Generator<Token> {
   for (let offset = 0; offset < text.length; ) {
     TOKEN.lastIndex = offset;
     const [lexeme = '', spaceOrComment] = TOKEN.exec(text) ?? [];
-    if (lexeme.startsWith('--')) onLineComment?.(offset);
+    if (lexeme.startsWith('--') || lexeme === '/*') onComment?.(offset);
     offset += lexeme.length;
     if (spaceOrComment !== undefined) continue;
     const closer = Object.hasOwn(CLOSING_DELIMITERS, lexeme) ? CLOSING_DELIMITERS[lexeme] : undefined;
