@@ -25,10 +25,9 @@ export class SystemClock {
     const dateSource: Clock = Date;
     if (performanceSource.now !== this.#performanceNow || dateSource.now !== this.#dateNow)
       this.#switchSource(performanceSource, dateSource);
-    const performanceMs = this.#readPerformanceNow();
     if (this.#fakeDateTracker !== null)
       this.#offsetMs += this.#fakeDateTracker.measureDriftMs(this.#readPerformanceNow);
-    return performanceMs + this.#offsetMs;
+    return this.#readPerformanceNow() + this.#offsetMs;
   }
 
   #switchSource(performanceSource: Clock, dateSource: Clock): void {
@@ -61,11 +60,12 @@ class FakeDateTracker {
    * Returns how far `Date` has gained on `performance` since the last call. Returns 0 if `Date` stood still or went
    * backwards.
    */
-  measureDriftMs(readPerformance: () => number): number {
+  measureDriftMs(readPerformance: () => number, retries = 3): number {
     const performanceMs = readPerformance();
     const dateMs = Date.now();
     // If the process was paused between the two readings, they are not comparable.
-    if (readPerformance() - performanceMs >= 1) return 0;
+    if (readPerformance() - performanceMs >= 1)
+      return retries > 0 ? this.measureDriftMs(readPerformance, retries - 1) : 0;
     const driftMs = dateMs - this.#dateMs - (performanceMs - this.#performanceMs);
     if (driftMs >= 0 && driftMs < ROUNDING_MS) return 0;
     this.#dateMs = dateMs;
