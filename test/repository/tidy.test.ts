@@ -47,6 +47,16 @@ describe('the source tree', () => {
  * docs/internals/architecture.md.
  */
 const LAYERS = {
+  resilience: [
+    ['service', 'telemetry', 'fleet'],
+    ['limits', 'hedge', 'registry'],
+    ['breaker', 'bulkhead', 'retry', 'timeout', 'coalesce', 'degrade'],
+    ['pipeline'],
+    ['classify'],
+    ['http'],
+    ['runtime'],
+    ['base'],
+  ],
   core: [['verification'], ['driver', 'registers'], ['log', 'kv'], ['clocks', 'consensus'], ['world'], ['base']],
   client: [
     ['balancer', 'browser', 'express-session', 'partitions', 'queue-page'],

@@ -2,7 +2,7 @@
  * The policies' synchronous state machines, for simulations and custom loops. They take the time as an argument and do
  * no I/O.
  */
-export type { Verdict } from './base/classify.ts';
+
 export { BreakerCore, type BreakerRules, NO_PERMIT } from './breaker/breaker-core.ts';
 export { CountWindow, TimeWindow, type Window } from './breaker/window.ts';
 export type {
@@ -10,6 +10,7 @@ export type {
   BulkheadWaiter as Waiting,
 } from './bulkhead/bulkhead-core.ts';
 export { BulkheadCore, type BulkheadDecision, type BulkheadWaiter } from './bulkhead/bulkhead-core.ts';
+export type { Verdict } from './classify/classify.ts';
 export { AimdLimit, GradientLimit, type LimitAlgorithm, type LimitSample } from './limits/limit-algorithm.ts';
 export { RateLimitCore } from './limits/rate-limit-core.ts';
 export { ThrottleCore } from './limits/throttle-core.ts';

@@ -1,9 +1,7 @@
-export { isTargetFailure, isTransient } from './base/classify.ts';
 export type { ReleaseHandle } from './base/listeners.ts';
 export type { Duration } from './base/options.ts';
 export type { Degradation, Failure, GiveUpReason, Outcome, OutcomePredicate, Success } from './base/outcome.ts';
 export { isResilienceError, type ResilienceCode, ResilienceError } from './base/outcome.ts';
-export { retryAfterOf } from './base/response.ts';
 export {
   type Breaker,
   type BreakerInspection,
@@ -20,11 +18,14 @@ export {
   sharedBreaker,
 } from './breaker/shared-breaker.ts';
 export { type Bulkhead, type BulkheadOptions, bulkhead } from './bulkhead/bulkhead.ts';
+export { isTargetFailure, isTransient } from './classify/classify.ts';
 export { type Coalesce, coalesce } from './coalesce/coalesce.ts';
 export { type Fallback, type FallbackOptions, fallback } from './degrade/fallback.ts';
 export { type StaleCache, type StaleCacheOptions, staleCache } from './degrade/stale-cache.ts';
 export * from './deprecated.ts';
 export { type Hedge, type HedgeOptions, hedge } from './hedge/hedge.ts';
+export { copyFetchArguments, type FetchArguments } from './http/fetch-arguments.ts';
+export { retryAfterOf } from './http/retry-after.ts';
 export { type AdaptiveLimit, type AdaptiveLimitOptions, adaptiveLimit } from './limits/adaptive-limit.ts';
 export { type RateLimit, type RateLimitOptions, rateLimit } from './limits/rate-limit.ts';
 export { type Throttle, type ThrottleOptions, throttle } from './limits/throttle.ts';
@@ -40,6 +41,5 @@ export type { BackoffGrowth, Jitter } from './retry/retry-core.ts';
 export { type RetryBudget, type RetryBudgetOptions, retryBudget } from './retry/retry-core.ts';
 export { type Platform, Runtime, type TimerHandle } from './runtime/runtime.ts';
 export { systemRuntime } from './runtime/system.ts';
-export { copyFetchArguments, type FetchArguments } from './service/fetch-arguments.ts';
 export { type Service, type ServiceInit, type ServiceOptions, service } from './service/service.ts';
 export { type Timeout, type TimeoutOptions, timeout } from './timeout/timeout.ts';

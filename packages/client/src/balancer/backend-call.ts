@@ -1,4 +1,5 @@
 import type { Platform, TimerHandle } from '@polder/resilience';
+import { STREAM_AFTER_MS } from '@polder/resilience/internal';
 import { argumentTypeError } from '../support/error.ts';
 
 /** The result of a call. `ignored` means that the caller stopped waiting: the call would have taken at least so long. */
@@ -16,9 +17,9 @@ export interface CallRecorder {
   /** Adds a call in flight, whose latency counts from `sinceMs`. */
   addInFlight(sinceMs: number): void;
   removeInFlight(sinceMs: number): void;
+  /** Records good headers, whose body has yet to end. */
+  recordHeaders(): void;
   record(result: CallResult, latencyMs: number): void;
-  /** How long a body may take before it is taken for a stream, whose duration is no latency. */
-  streamAfterMs(): number;
 }
 
 /** Measures one call. It is in flight while its caller waits for the backend, be it for the headers or for the body. */
@@ -40,6 +41,11 @@ export class BackendCall implements PickedBackend {
   }
 
   /** Called when the headers have arrived. The time until somebody reads the body is not the backend's. */
+  onHeaders(): void {
+    this.#recorder.recordHeaders();
+    this.stopWaiting();
+  }
+
   stopWaiting(): void {
     this.#streamTimer?.cancel();
     if (this.#waitingSinceMs === null) return;
@@ -55,7 +61,7 @@ export class BackendCall implements PickedBackend {
     const headersMs = this.#latencyMs;
     this.#startWaiting();
     // A stream could stay in flight for days. It may also be a body that hangs, so its wait so far is recorded.
-    this.#streamTimer = this.#platform.schedule(this.#recorder.streamAfterMs(), () => {
+    this.#streamTimer = this.#platform.schedule(STREAM_AFTER_MS, () => {
       this.report('ignored');
       this.#latencyMs = headersMs;
     });

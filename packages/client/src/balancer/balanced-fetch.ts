@@ -8,7 +8,7 @@ import {
   retry,
   type TimerHandle,
 } from '@polder/resilience';
-import { isSafeMethod, isTimeout, scheduleInSteps, watchBody } from '@polder/resilience/internal';
+import { type BalancedRequest, isSafeMethod, isTimeout, scheduleInSteps, watchBody } from '@polder/resilience/internal';
 import { argumentTypeError, ClientError, misuseError, redactAddress } from '../support/error.ts';
 import type { BackendCall, CallResult } from './backend-call.ts';
 import { type Backends, parseBackendUrl, startCall } from './backends.ts';
@@ -30,12 +30,12 @@ export interface FetchOptions {
 /** Too Early and Too Many Requests: the backend rejected the request without processing it. */
 const NOT_PROCESSED_STATUSES = new Set([425, 429]);
 /** The backoff is short, because each attempt goes to another backend. */
-const BACKOFF = { baseDelay: 10, maxDelay: 250 } as const;
-const MAX_RETRIES = 2;
+export const RETRY_OPTIONS = { baseDelay: 10, maxDelay: 250, maxRetries: 2 } as const;
 const USAGE = "api.fetch('/users/7', { method: 'DELETE' })";
 
 /** One request and its retries. Each attempt goes to a different backend. */
-export class BalancedCall {
+export class BalancedCall implements BalancedRequest {
+  instance: string | undefined;
   readonly #backends: Backends;
   readonly #options: FetchOptions;
   readonly #arguments: FetchArguments;
@@ -61,19 +61,18 @@ export class BalancedCall {
 
   async run(): Promise<Response> {
     const { runtime, budget } = this.#options;
-    const { signal, isReplayable } = this.#arguments;
+    const { signal } = this.#arguments;
     await this.#backends.ready(signal);
     const policy = retry({
-      ...BACKOFF,
+      ...RETRY_OPTIONS,
       runtime,
       budget,
-      maxRetries: isReplayable ? MAX_RETRIES : 0,
       idempotent: this.#isIdempotent,
-      on: (outcome) => this.#isRetryable(outcome),
+      on: (outcome) => this.canFailOver(outcome),
       // One backend's Retry-After header does not apply to the next backend.
       retryAfter: () => undefined,
     });
-    const outcome = await policy.tryRun((context) => this.#attempt(context.signal), { signal });
+    const outcome = await policy.tryRun((context) => this.attempt(context.signal), { signal });
     if (outcome.ok) return outcome.value;
     // Throw the underlying `fetch` error, because callers do not expect retry budget errors.
     const { code, cause } = Object(outcome.error) as { readonly code?: unknown; readonly cause?: unknown };
@@ -84,19 +83,29 @@ export class BalancedCall {
    * Whether to try another backend. A thrown error needs no idempotency check here: the retry policy itself retries an
    * interrupted request only if it is idempotent.
    */
-  #isRetryable(outcome: Outcome<unknown>): boolean {
-    if (!isTransient(outcome) || this.#backends.addresses.every((address) => this.#triedAddresses.has(address)))
+  canFailOver(outcome: Outcome<unknown>): boolean {
+    if (
+      !this.#arguments.isReplayable ||
+      !isTransient(outcome) ||
+      this.#backends.addresses.every((address) => this.#triedAddresses.has(address))
+    )
       return false;
     // A status such as 503 does not prove that nothing happened. It may come from a proxy that lost the connection, or from
     // a handler that stopped half-way.
-    return this.#isIdempotent || !outcome.ok || NOT_PROCESSED_STATUSES.has((outcome.value as Response).status);
+    const { status } = Object(outcome.ok ? outcome.value : outcome.error) as { readonly status?: number };
+    return this.#isIdempotent || status === undefined || NOT_PROCESSED_STATUSES.has(status);
   }
 
-  async #attempt(signal: AbortSignal): Promise<Response> {
-    const backend = startCall(this.#backends, (address) => !this.#triedAddresses.has(address));
+  async attempt(signal: AbortSignal): Promise<Response> {
+    if (this.#triedAddresses.size === 0) await this.#backends.ready(signal);
+    const backend =
+      startCall(this.#backends, (address) => !this.#triedAddresses.has(address)) ??
+      startCall(this.#backends, () => true);
     if (backend === null) throw noBackendError(this.#triedAddresses.size > 0);
     this.#triedAddresses.add(backend.address);
-    const headerTimeout = this.#startTimeout();
+    const instance = redactAddress(backend.address);
+    this.instance = instance;
+    const headerTimeout = this.#startTimeout(instance);
     try {
       const response = await this.#send(
         backend.address,
@@ -106,6 +115,7 @@ export class BalancedCall {
       return response;
     } catch (error) {
       backend.end(judgeError(error, signal));
+      if (error instanceof Error && !signal.aborted) Reflect.set(error, 'instance', instance);
       throw error;
     } finally {
       headerTimeout?.timer.cancel();
@@ -116,7 +126,7 @@ export class BalancedCall {
     if (isTransient({ ok: true, value: response })) return backend.end('failed');
     const body = watchBody(response, this.#options.runtime.platform);
     if (body === null) return backend.end('succeeded');
-    backend.stopWaiting();
+    backend.onHeaders();
     body.onReading((isReading) => (isReading ? backend.waitForBody() : backend.stopWaiting()));
     body.onVerdict((failure) => backend.report(failure === null ? 'succeeded' : judgeError(failure.error, signal)));
   }
@@ -134,14 +144,15 @@ export class BalancedCall {
     return this.#options.fetch(input instanceof Request ? new Request(url, input) : url, { ...init, signal });
   }
 
-  #startTimeout(): { readonly signal: AbortSignal; readonly timer: TimerHandle } | null {
+  #startTimeout(instance: string): { readonly signal: AbortSignal; readonly timer: TimerHandle } | null {
     const { timeoutMs, runtime } = this.#options;
     if (timeoutMs === null) return null;
     const headerTimeout = new AbortController();
-    const reason = new DOMException(`The backend sent no headers within ${timeoutMs} ms.`, 'TimeoutError');
     return {
       signal: headerTimeout.signal,
-      timer: scheduleInSteps(runtime.platform, timeoutMs, () => headerTimeout.abort(reason)),
+      timer: scheduleInSteps(runtime.platform, timeoutMs, () =>
+        headerTimeout.abort(headerTimeoutError(instance, timeoutMs)),
+      ),
     };
   }
 }
@@ -150,6 +161,12 @@ export class BalancedCall {
 function judgeError(error: unknown, signal: AbortSignal): CallResult {
   const isFailure = signal.aborted ? isTimeout(signal.reason) : isTransient({ ok: false, error });
   return isFailure ? 'failed' : 'ignored';
+}
+
+/** It has the class and name of the timeouts of `fetch`, and the code of a policy's. */
+function headerTimeoutError(instance: string, timeoutMs: number): Error {
+  const message = `The instance ${instance} sent no headers within ${timeoutMs} ms. The request may have been executed. To wait longer, raise the balancer's option timeout.`;
+  return Object.defineProperty(new DOMException(message, 'TimeoutError'), 'code', { value: 'TIMEOUT' });
 }
 
 function noBackendError(hasTriedAnyBackend: boolean): ClientError {

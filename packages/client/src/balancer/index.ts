@@ -1,11 +1,12 @@
 /** Client-side load balancing: each request goes to the better of two random backends. */
 
 import { type RetryBudget, type Runtime, retryBudget, systemRuntime } from '@polder/resilience';
+import { BALANCED_TARGET, type BalancedTarget } from '@polder/resilience/internal';
 import type { Duration } from '../store/types.ts';
 import { toTimeoutMs } from '../support/duration.ts';
 import { checkOptions, requireType } from '../support/options.ts';
 import { type BackendOptions, type BackendSource, Backends } from './backends.ts';
-import { BalancedCall, type BalancedInit } from './balanced-fetch.ts';
+import { BalancedCall, type BalancedInit, RETRY_OPTIONS } from './balanced-fetch.ts';
 
 export type { CallResult, PickedBackend } from './backend-call.ts';
 export type { BackendOptions, BackendSource } from './backends.ts';
@@ -42,8 +43,11 @@ export class Balancer extends Backends implements Disposable {
     super(source, checkedOptions, runtime.platform);
     const timeoutMs = timeout === undefined ? null : toTimeoutMs(timeout, 'The option timeout');
     const send = options.fetch ?? ((...request: Parameters<typeof fetch>) => fetch(...request));
-    this.fetch = async (input, init) =>
-      new BalancedCall(this, { timeoutMs, fetch: send, runtime, budget }, input, init ?? {}).run();
+    const begin = (input: string | URL | Request, init: BalancedInit): BalancedCall =>
+      new BalancedCall(this, { timeoutMs, fetch: send, runtime, budget }, input, init);
+    this.fetch = async (input, init) => begin(input, init ?? {}).run();
+    const target: BalancedTarget = { begin, retryOptions: { ...RETRY_OPTIONS, budget } };
+    Object.defineProperty(this.fetch, BALANCED_TARGET, { value: target });
   }
 
   [Symbol.dispose](): void {

@@ -24,8 +24,6 @@ const INITIAL_LATENCY_MS = 10;
 const FAILURE_LATENCY_FACTOR = 10;
 /** A backend whose latency exceeds this multiple of the average is suspect: probably dead or hung. */
 const SUSPECT_LATENCY_FACTOR = 5;
-/** A body is taken for a stream once it has lasted this long, and as long as a failure is recorded. */
-const MIN_STREAM_MS = 1_000;
 /** Consecutive failures after which a backend is ejected as an outlier. */
 const FAILURES_TO_EJECT = 5;
 /**
@@ -80,6 +78,9 @@ class Backend {
   startTimesSumMs = 0;
   consecutiveFailures = 0;
   lastFailureAtMs = -Infinity;
+  hasAnsweredSinceFailure = false;
+  /** When a failure last left this backend suspect. */
+  lastOutageAtMs = -Infinity;
   consecutiveEjections = 0;
   ejectedAtMs = -Infinity;
   ejectedUntilMs = -Infinity;
@@ -95,6 +96,10 @@ class Backend {
   weight(now: number): number {
     const rampProgress = Math.min(1, Math.max(0, (now - this.slowStartAtMs) / SLOW_START_MS));
     return INITIAL_WEIGHT + (1 - INITIAL_WEIGHT) * rampProgress;
+  }
+
+  isSuspect(now: number, averageMs: number): boolean {
+    return this.latencyMs(now, averageMs) > averageMs * SUSPECT_LATENCY_FACTOR;
   }
 
   latencyMs(now: number, averageMs: number): number {
@@ -150,12 +155,13 @@ export class Picker {
     const first = this.#sample(isEligible, now) ?? this.#sampleByScan((backend) => isUsable(backend.address), now);
     if (first === undefined) return null;
     const averageMs = this.#averageLatencyMs(now);
-    const isSuspect = (backend: Backend): boolean =>
-      backend.latencyMs(now, averageMs) > averageMs * SUSPECT_LATENCY_FACTOR;
     // Compare a suspect backend with a sound one. Otherwise several dead backends would outweigh one in slow start.
-    const sound = isSuspect(first)
-      ? this.#sample((backend) => isEligible(backend) && !isSuspect(backend), now)
-      : undefined;
+    // One that shared its outage does not count, or the first to recover would get every call.
+    const isSound = (backend: Backend): boolean =>
+      isEligible(backend) &&
+      !backend.isSuspect(now, averageMs) &&
+      !(Math.abs(backend.lastOutageAtMs - first.lastOutageAtMs) < DECAY_MS);
+    const sound = first.isSuspect(now, averageMs) ? this.#sample(isSound, now) : undefined;
     const second = sound ?? this.#sample((backend) => backend !== first && isEligible(backend), now);
     const waitMs = (backend: Backend): number => backend.latencyMs(now, averageMs) * (backend.inFlightCount + 1);
     const isBetter = second !== undefined && waitMs(second) < waitMs(first) * PREFERENCE_RATIO;
@@ -193,6 +199,7 @@ export class Picker {
   }
 
   #startCall(backend: Backend): BackendCall {
+    let hasHeaders = false;
     const recorder = {
       addInFlight: (sinceMs: number): void => {
         backend.inFlightCount++;
@@ -204,12 +211,16 @@ export class Picker {
       },
       record: (result: CallResult, latencyMs: number): void => {
         const now = this.#platform.now();
+        // A stream that is still running separates two failed requests.
+        if (result === 'failed' && !hasHeaders && backend.hasAnsweredSinceFailure) backend.consecutiveFailures = 0;
         if (result === 'succeeded') this.#onSuccess(backend, now, latencyMs);
         else if (result === 'failed') this.#onFailure(backend, now, latencyMs);
         else backend.latency.add(now, latencyMs, 0);
       },
-      streamAfterMs: (): number =>
-        Math.max(MIN_STREAM_MS, this.#averageLatencyMs(this.#platform.now()) * FAILURE_LATENCY_FACTOR),
+      recordHeaders: (): void => {
+        hasHeaders = true;
+        backend.hasAnsweredSinceFailure = true;
+      },
     };
     return new BackendCall(backend.address, recorder, this.#platform);
   }
@@ -226,6 +237,8 @@ export class Picker {
     backend.latency.add(now, Math.max(latencyMs, this.#averageLatencyMs(now) * FAILURE_LATENCY_FACTOR));
     backend.consecutiveFailures++;
     backend.lastFailureAtMs = now;
+    backend.hasAnsweredSinceFailure = false;
+    if (backend.isSuspect(now, this.#averageLatencyMs(now))) backend.lastOutageAtMs = now;
     const isWidespread = this.#failureRate.valueAt(now, 0) > WIDESPREAD_FAILURE_RATE;
     this.#failureRate.add(now, 1);
     const isEjected = backend.ejectedUntilMs > now;

@@ -1,4 +1,4 @@
-import { type DurationUnit, parseDuration } from '../duration.ts';
+import { type DurationUnit, parseDuration } from './duration.ts';
 import { type Outcome, ResilienceError } from './outcome.ts';
 
 /** Milliseconds, or a string with units: `250`, `'250ms'`, `'5s'`, `'1.5m'`, `'1h30m'`, `'1d'`. */

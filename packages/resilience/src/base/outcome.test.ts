@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
+import { classify } from '../classify/classify.ts';
 import { genericError, VirtualPlatform } from '../testing/support.test-support.ts';
-import { classify } from './classify.ts';
 import { isResilienceError, ResilienceError } from './outcome.ts';
 
 test('errors from another copy of the package are recognised', async () => {

@@ -1,7 +1,7 @@
 /** Tests the breaker's state machine exhaustively on short paths, and on random long paths. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { Verdict } from '../base/classify.ts';
+import type { Verdict } from '../classify/classify.ts';
 import { type BreakerChange, BreakerCore, type BreakerRules, NO_PERMIT } from './breaker-core.ts';
 import { CountWindow, TimeWindow, type Window } from './window.ts';
 

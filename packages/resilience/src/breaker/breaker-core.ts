@@ -1,6 +1,7 @@
-import type { Verdict } from '../base/classify.ts';
 import { areNonNegative, checkUsage } from '../base/options.ts';
+import type { Verdict } from '../classify/classify.ts';
 import { FastPath } from '../pipeline/stage.ts';
+import { FailureRuns } from './failure-runs.ts';
 import type { Window } from './window.ts';
 
 /**
@@ -64,7 +65,7 @@ export interface BreakerChange {
     | 'reset';
 }
 
-/** A breaker's state as plain data. Times are relative, so it can be restored in another process or after a restart. */
+/** A breaker's state as plain data. It can be restored in another process or after a restart. */
 export interface BreakerSnapshot {
   readonly version: 1;
   readonly state: BreakerState;
@@ -76,6 +77,10 @@ export interface BreakerSnapshot {
    * plus the failed probes.
    */
   readonly consecutive: number;
+  /** The wall-clock time from which `remainingMs` counts. Without it, it counts from the restoration. */
+  readonly savedAtUnixMs?: number;
+  /** The probes that have succeeded and failed while half-open. */
+  readonly probeResults?: readonly [successes: number, failures: number];
 }
 
 /** Returned by `decide` for a rejected call. Every other number is a permit. */
@@ -112,9 +117,7 @@ export class BreakerCore {
   /** Epochs and probe permits both take their serial numbers from this counter. */
   #lastSerial = 0;
   #epoch = 0;
-  #consecutiveFailures = 0;
-  /** The consecutive failures that the latest success ended. */
-  #interruptedFailures = 0;
+  #runs = new FailureRuns();
   #consecutiveSlow = 0;
   /**
    * The failures that opened the breaker, plus the probes that have failed since. Unused while the breaker is closed.
@@ -160,7 +163,7 @@ export class BreakerCore {
   failures(now: number): number {
     if (this.#state !== 'closed') return this.#outageFailures;
     this.rules.window?.advance(now);
-    return this.rules.window?.failures ?? this.#consecutiveFailures;
+    return this.rules.window?.failures ?? this.#runs.current;
   }
 
   /** An isolated breaker rejects every call, but keeps its state. */
@@ -207,17 +210,35 @@ export class BreakerCore {
     return probe !== undefined;
   }
 
-  /** @internal Replaces a success that was recorded in `epoch` with a failure. */
-  reviseSuccess(now: number, epoch: number): void {
-    this.#lastFailureMs = now;
-    if (this.#state !== 'closed' || epoch !== this.#epoch) return;
-    this.#consecutiveFailures += this.#interruptedFailures + 1;
-    this.#interruptedFailures = 0;
+  /** @internal Records a success whose result is still arriving. Returns the function that takes its final verdict. */
+  settleProvisionally(now: number, permit: number, durationMs: number): (now: number, verdict: Verdict) => void {
+    const wasClosed = this.#state === 'closed';
+    const openCount = this.#openCount;
+    const isCounted = wasClosed ? permit === this.#epoch : this.holdProbe(permit);
+    this.settle(now, permit, 'success', durationMs);
+    const runs = this.#runs;
+    const { position } = runs;
+    return (endMs, verdict) => {
+      if (verdict === 'success' && isCounted) runs.confirm(position);
+      if (verdict !== 'failure') return;
+      this.#lastFailureMs = endMs;
+      if (!isCounted || runs !== this.#runs || this.#state !== 'closed') return;
+      if (wasClosed) return this.#reviseSuccess(endMs, position);
+      if (runs.hasConfirmed) return;
+      // The probe that closed the breaker has failed, and nothing has succeeded since.
+      this.#openCount = openCount;
+      this.#outageFailures++;
+      this.#open(endMs, 'probe-failed');
+    };
+  }
+
+  #reviseSuccess(now: number, position: number): void {
+    const runLength = this.#runs.revise(position);
     this.#updateFastPath();
     const { window } = this.rules;
     window?.advance(now);
     if (window?.reviseSuccess?.() !== true) window?.record(now, true, false);
-    this.#openIfTripped(now);
+    this.#openIfTripped(now, runLength);
   }
 
   /** Estimates the time until a call will be admitted. */
@@ -262,18 +283,27 @@ export class BreakerCore {
       state: this.#state,
       openings: this.#openCount,
       remainingMs: this.#state === 'open' ? Math.max(0, this.#openUntilMs - now) : 0,
-      consecutive: this.#state === 'closed' ? this.#consecutiveFailures : this.#outageFailures,
+      consecutive: this.#state === 'closed' ? this.#runs.current : this.#outageFailures,
+      ...(this.#probeSuccesses + this.#probeFailures > 0 && {
+        probeResults: [this.#probeSuccesses, this.#probeFailures] as const,
+      }),
     };
   }
 
-  /** Restores a snapshot. Probes are not saved, so half-open is restored as open with no time remaining. */
+  /** Restores a snapshot. Until a probe has ended, half-open is restored as open with no time remaining. */
   hydrate(now: number, snapshot: BreakerSnapshot): void {
     this.#clearCounts();
     this.#epoch = ++this.#lastSerial;
     this.#openCount = snapshot.openings;
-    this.#consecutiveFailures = snapshot.consecutive;
+    this.#runs.current = snapshot.consecutive;
     this.#outageFailures = snapshot.consecutive;
     this.#state = snapshot.state === 'closed' ? 'closed' : 'open';
+    const [successes = 0, failures = 0] = snapshot.probeResults ?? [];
+    if (snapshot.state === 'half-open' && successes + failures > 0 && successes + failures < this.rules.probes) {
+      this.#state = 'half-open';
+      this.#probeSuccesses = successes;
+      this.#probeFailures = failures;
+    }
     // A snapshot from another process must not keep this breaker open longer than this breaker's rules allow.
     const maxRemainingMs = this.rules.maxOpenForMs * (1 + this.rules.jitter);
     this.#openUntilMs = now + Math.min(snapshot.remainingMs, maxRemainingMs);
@@ -288,37 +318,36 @@ export class BreakerCore {
   /** Updates the fast path from the current state. */
   #updateFastPath(): void {
     this.fastPath.permit = this.#state === 'closed' && !this.#isIsolated ? this.#epoch : NO_PERMIT;
-    this.fastPath.heedsSuccess = this.rules.window !== null || this.#consecutiveFailures > 0;
+    this.fastPath.heedsSuccess = this.rules.window !== null || this.#runs.current > 0;
   }
 
   #recordCall(now: number, hasFailed: boolean, durationMs: number): void {
     const { rules } = this;
     const isSlow = durationMs >= rules.slowAfterMs;
-    if (!hasFailed) this.#interruptedFailures = this.#consecutiveFailures;
-    this.#consecutiveFailures = hasFailed ? this.#consecutiveFailures + 1 : 0;
+    this.#runs.record(hasFailed);
     this.#consecutiveSlow = isSlow ? this.#consecutiveSlow + 1 : 0;
-    this.fastPath.heedsSuccess = rules.window !== null || this.#consecutiveFailures > 0;
+    this.fastPath.heedsSuccess = rules.window !== null || this.#runs.current > 0;
     rules.window?.record(now, hasFailed, isSlow);
     // Only a failed or slow call can trip the breaker.
-    if (hasFailed || isSlow) this.#openIfTripped(now);
+    if (hasFailed || isSlow) this.#openIfTripped(now, this.#runs.current);
   }
 
-  #openIfTripped(now: number): void {
-    const reason = this.#tripReason(now);
+  #openIfTripped(now: number, runLength: number): void {
+    const reason = this.#tripReason(now, runLength);
     if (reason === null || this.rules.mode === 'forced-closed') return;
-    this.#outageFailures = reason === 'failures' ? this.#consecutiveFailures : this.failures(now);
+    this.#outageFailures = reason === 'failures' ? runLength : this.failures(now);
     this.#open(now, reason);
   }
 
-  #tripReason(now: number): BreakerChange['reason'] | null {
+  #tripReason(now: number, runLength: number): BreakerChange['reason'] | null {
     const { rules } = this;
-    if (this.#consecutiveFailures >= rules.consecutiveFailures) return 'failures';
+    if (runLength >= rules.consecutiveFailures) return 'failures';
     const window = rules.window;
     if (window === null) return null;
     window.advance(now);
     if (window.calls < rules.minimumCalls) {
       // Falls back to consecutive counts, because a rarely called target never fills the window.
-      if (rules.failureRate <= 1 && this.#consecutiveFailures >= rules.minimumCalls) return 'failures';
+      if (rules.failureRate <= 1 && runLength >= rules.minimumCalls) return 'failures';
       return rules.slowRate <= 1 && this.#consecutiveSlow >= rules.minimumCalls ? 'slow-rate' : null;
     }
     if (window.failures >= rules.failureRate * window.calls) return 'failure-rate';
@@ -361,8 +390,7 @@ export class BreakerCore {
   }
 
   #clearCounts(): void {
-    this.#consecutiveFailures = 0;
-    this.#interruptedFailures = 0;
+    this.#runs = new FailureRuns();
     this.#consecutiveSlow = 0;
     this.#probes = [];
     this.#probeSuccesses = 0;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { isTransient } from '../base/classify.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
+import { isTransient } from '../classify/classify.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
@@ -543,4 +543,21 @@ test.each<BreakerOptions>([
   expect(guard.state).toMatchObject({ state: 'half-open', failures: 6 });
   await succeed();
   expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
+});
+
+test.each([1, 3])('a breaker with %i probes recovers if it is saved and restored around each call', async (probes) => {
+  const clock = Object.assign(new VirtualPlatform(), { unixMs: () => clock.now() });
+  let saved;
+  const invoke = async (work) => {
+    const circuit = breaker({ consecutiveFailures: 1, openFor: 1_500, jitter: 0, probes, runtime: clock.runtime });
+    if (saved !== undefined) circuit.hydrate(JSON.parse(JSON.stringify(saved)));
+    const { ok } = await circuit.tryRun(work);
+    saved = circuit.snapshot();
+    await clock.advance('1s');
+    return ok;
+  };
+  await invoke(() => Promise.reject(new Error('HTTP 503')));
+  const results = [];
+  while (results.length <= probes) results.push(await invoke(() => 1));
+  expect([results, saved.state]).toEqual([[false, ...Array(probes).fill(true)], 'closed']);
 });

@@ -1,4 +1,3 @@
-import { getBodyVerdict, getVerdict, type Verdict } from '../base/classify.ts';
 import { createReleaseHandle, Listeners, type ReleaseHandle } from '../base/listeners.ts';
 import {
   checkCallback,
@@ -13,10 +12,8 @@ import {
   withDefaults,
 } from '../base/options.ts';
 import type { OutcomePredicate } from '../base/outcome.ts';
-import type { WatchedBody } from '../base/watched-body.ts';
-import { onBodyVerdict } from '../pipeline/body-verdict.ts';
-import type { Call } from '../pipeline/call.ts';
-import type { Context } from '../pipeline/context.ts';
+import { type Verdict } from '../classify/classify.ts';
+import type { Call, PendingResult } from '../pipeline/call.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import {
   ADMITTED,
@@ -26,7 +23,7 @@ import {
   PROPAGATE,
   type Stage,
 } from '../pipeline/stage.ts';
-import { AwaitedBodies } from './awaited-bodies.ts';
+import { getBodyVerdict, getVerdict } from '../pipeline/verdict.ts';
 import {
   type BreakerChange,
   BreakerCore,
@@ -146,8 +143,8 @@ export interface BreakerInspection extends Readonly<Record<string, unknown>> {
 
 export class Breaker extends Policy {
   readonly core: BreakerCore;
-  /** @internal */
-  readonly awaitedBodies = new AwaitedBodies();
+  /** @internal The probes whose results are still arriving, by permit. */
+  readonly pendingProbes = new Map<number, PendingResult>();
   readonly #isFailure: OutcomePredicate | undefined;
   readonly #listeners = new Listeners<BreakerChange>();
   /** Built once, because rejecting must be cheap. */
@@ -204,12 +201,15 @@ export class Breaker extends Policy {
   }
 
   snapshot(): BreakerSnapshot {
-    return this.core.snapshot(this.runtime.now());
+    const snapshot = this.core.snapshot(this.runtime.now());
+    const savedAtUnixMs = snapshot.state === 'open' ? this.runtime.platform.unixMs?.() : undefined;
+    return savedAtUnixMs === undefined ? snapshot : { ...snapshot, savedAtUnixMs };
   }
 
   hydrate(snapshot: BreakerSnapshot): void {
     checkSnapshot(snapshot);
-    this.core.hydrate(this.runtime.now(), snapshot);
+    const elapsedMs = Math.max(0, (this.runtime.platform.unixMs?.() ?? 0) - (snapshot.savedAtUnixMs ?? Infinity));
+    this.core.hydrate(this.runtime.now(), { ...snapshot, remainingMs: Math.max(0, snapshot.remainingMs - elapsedMs) });
   }
 
   subscribe(listener: (change: BreakerChange) => void): ReleaseHandle {
@@ -230,33 +230,36 @@ export class Breaker extends Policy {
   /** @internal Returns the call's verdict, and remembers the last failure. */
   classifyCall(call: Call, depth: number): Verdict {
     const verdict = getVerdict(call, depth, this.#isFailure);
-    if (verdict === 'failure') this.#noteFailure(call.ok ? call.value : call.error);
+    if (verdict === 'failure') this.#lastFailure = call.ok ? call.value : call.error;
     return verdict;
   }
 
-  /** @internal Settles the permit of a successful call when its response body ends. */
-  settleAfterBody(body: WatchedBody, context: Context | null, permit: number, durationMs: number): void {
+  /**
+   * @internal Settles a successful call whose result is still arriving, or returns false for any other. Such a call
+   * counts at once, because failures do. Only a probe waits, until its result has ended or is a stream.
+   */
+  settleIfPending(call: Call, permit: number, durationMs: number): boolean {
     const { core, runtime } = this;
-    const isProbe = core.holdProbe(permit);
-    let epoch = permit;
-    const presumeSuccess = onBodyVerdict(body, context, (failure, isRevision) => {
+    let finish: ReturnType<BreakerCore['settleProvisionally']> | undefined;
+    let pending: PendingResult | null = null;
+    let hasEnded = false;
+    pending = call.onResultEnd((failure) => {
+      hasEnded = true;
+      this.pendingProbes.delete(permit);
       let verdict: Verdict = 'ignored';
       try {
         verdict = getBodyVerdict(failure, this.#isFailure);
-        if (verdict === 'failure') this.#noteFailure(failure?.error);
+        if (verdict === 'failure') this.#lastFailure = failure?.error;
       } finally {
-        if (!isRevision) core.settle(runtime.now(), permit, verdict, durationMs);
-        else if (verdict === 'failure') core.reviseSuccess(runtime.now(), epoch);
-        // A probe's success closes the breaker, so its revision belongs to the new epoch.
-        if (isProbe) epoch = core.fastPath.permit;
+        if (finish !== undefined) finish(runtime.now(), failure !== null || pending?.isRead() ? verdict : 'ignored');
+        else if (failure === null) finish = core.settleProvisionally(runtime.now(), permit, durationMs);
+        else core.settle(runtime.now(), permit, verdict, durationMs);
       }
     });
-    this.awaitedBodies.add({ body, headersAtMs: runtime.now(), presumeSuccess }, isProbe);
-  }
-
-  #noteFailure(failure: unknown): void {
-    this.#lastFailure = failure;
-    this.awaitedBodies.settleUnread();
+    if (pending === null || hasEnded) return hasEnded;
+    if (core.holdProbe(permit)) this.pendingProbes.set(permit, pending);
+    else finish = core.settleProvisionally(runtime.now(), permit, durationMs);
+    return true;
   }
 
   /** @internal */
@@ -311,7 +314,7 @@ class BreakerStage implements Stage {
       return ADMITTED;
     }
     const now = call.runtime.now();
-    this.#breaker.awaitedBodies.settleProbes(now);
+    for (const probe of this.#breaker.pendingProbes.values()) probe.presumeSuccess();
     const permit = this.#core.decide(now);
     if (permit === NO_PERMIT) return this.#breaker.reject(call, now);
     const state: number | TimedPermit = this.#measuresDuration ? { permit, startedMs: now } : permit;
@@ -328,9 +331,8 @@ class BreakerStage implements Stage {
       const now = verdict === 'success' && !this.#needsSuccessTime ? 0 : call.runtime.now();
       const permit = typeof state === 'number' ? state : state.permit;
       const durationMs = typeof state === 'number' ? 0 : now - state.startedMs;
-      const body = verdict === 'success' ? call.watchBody() : null;
-      if (body === null) this.#core.settle(now, permit, verdict, durationMs);
-      else this.#breaker.settleAfterBody(body, call.context, permit, durationMs);
+      const isPending = verdict === 'success' && this.#breaker.settleIfPending(call, permit, durationMs);
+      if (!isPending) this.#core.settle(now, permit, verdict, durationMs);
     }
     return PROPAGATE;
   }
@@ -437,4 +439,6 @@ export function checkSnapshot(snapshot: BreakerSnapshot): void {
   checkInteger(snapshot.openings, 'openings', 0);
   checkRange(snapshot.remainingMs, 'remainingMs', 0, Number.MAX_VALUE);
   checkInteger(snapshot.consecutive, 'consecutive', 0);
+  checkRange(snapshot.savedAtUnixMs ?? 0, 'savedAtUnixMs', 0, Number.MAX_VALUE);
+  for (const index of [0, 1]) checkInteger((snapshot.probeResults ?? [0, 0])[index] as number, 'probeResults', 0);
 }

@@ -1,16 +1,19 @@
 import { withDefaults } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
-import { bufferResponse, isUnreadResponse } from '../base/response.ts';
-import { listSelectingHeaders, matchesSelectingHeaders } from '../base/vary.ts';
-import { type Call, markAsShared, type RequestIdentity, type Work } from '../pipeline/call.ts';
-import { type Context, FailedResponse } from '../pipeline/context.ts';
+import { type RequestIdentity } from '../http/request-identity.ts';
+import { distinguish, findAudience, shareOutcome } from '../http/sharing.ts';
+import { type Call, markAsShared, type Work } from '../pipeline/call.ts';
+import { type Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 
+const MAX_PERSONAL_KEYS = 1_000;
+
 /** A call in flight that all callers with the same key share, as in Go's singleflight. */
 interface Flight {
+  readonly outcome: Promise<Outcome<unknown>>;
   /** Resolves with a function that creates each caller's own copy of the outcome. */
-  readonly outcomeFactory: Promise<() => Outcome<unknown>>;
+  readonly outcomeFactory: Promise<(signal: AbortSignal) => Outcome<unknown>>;
   readonly callers: Callers;
   /** The request of the caller who started the flight. */
   readonly request: RequestIdentity | undefined;
@@ -21,23 +24,31 @@ class Callers {
   readonly controller = new AbortController();
   count = 0;
 
-  /** The listener outlives the call, because a caller may also abort while it reads the response body. */
-  add(signal: AbortSignal): void {
+  /**
+   * Returns a function that removes the caller. The listener outlives the call, because a caller may also abort while
+   * it reads the response body.
+   */
+  add(signal: AbortSignal): () => void {
     this.count++;
+    let hasLeft = false;
     const listener = {
       handleEvent: (): void => {
-        if (--this.count === 0) this.controller.abort(signal.reason);
+        if (!hasLeft && --this.count === 0) this.controller.abort(signal.reason);
+        hasLeft = true;
       },
     };
     // The signal may be aborted already: the work has started, and may have aborted it synchronously.
     if (signal.aborted) listener.handleEvent();
     else signal.addEventListener('abort', listener);
+    return listener.handleEvent;
   }
 }
 
 export class Coalesce extends Policy<never, 'key'> {
   /** The flights that callers may join, by key and by what distinguishes their requests. */
   readonly #flights = new Map<string, Map<string, Flight>>();
+  /** The keys whose result has differed by user. Their users no longer wait for each other. */
+  readonly #personalKeys = new Set<string>();
   #joinedCount = 0;
 
   constructor(options: PolicyOptions = {}) {
@@ -69,19 +80,30 @@ export class Coalesce extends Policy<never, 'key'> {
       if (request.mayChangeResource) this.#flights.delete(key);
       return outcome;
     }
-    const distinction = distinguish(request);
+    const distinction = distinguish(request) + (this.#personalKeys.has(key) ? (request?.credentials ?? '') : '');
     const running = this.#flights.get(key)?.get(distinction);
     const isJoining = running !== undefined && isJoinable(running);
     const flight = isJoining ? running : this.#start(key, distinction, inner, work, call, context);
-    flight.callers.add(context.signal);
-    if (!isJoining) return (await flight.outcomeFactory)();
-    this.#joinedCount++;
-    call.reporter.coalesced(key);
-    const outcome = (await flight.outcomeFactory)();
-    const mayVary = outcome.ok && request !== undefined;
-    if (mayVary && !matchesSelectingHeaders(listSelectingHeaders(outcome.value, flight.request), request))
-      return runAlone();
-    return markAsShared({ ...outcome });
+    const { signal } = context;
+    const leave = flight.callers.add(signal);
+    if (isJoining) {
+      this.#joinedCount++;
+      call.reporter.coalesced(key);
+      const isIdentified = request !== undefined || flight.request !== undefined;
+      if (isIdentified && !findAudience(await flight.outcome, flight.request)(request)) {
+        leave();
+        if (request?.credentials !== flight.request?.credentials) this.#markAsPersonal(key);
+        return runAlone();
+      }
+    }
+    const copyOutcome = await flight.outcomeFactory;
+    if (signal.aborted) return { ok: false, error: signal.reason };
+    return isJoining ? markAsShared({ ...copyOutcome(signal) }) : copyOutcome(signal);
+  }
+
+  #markAsPersonal(key: string): void {
+    const [oldest = key] = this.#personalKeys.add(key);
+    if (this.#personalKeys.size > MAX_PERSONAL_KEYS) this.#personalKeys.delete(oldest);
   }
 
   /** Starts a flight. It has its own signal, because the first caller may abort while others still wait. */
@@ -90,13 +112,14 @@ export class Coalesce extends Policy<never, 'key'> {
     const { signal } = callers.controller;
     // The outcome is shared, so it must depend neither on this caller's deadline nor on its earlier errors.
     const options = { ...call.innerOptions(context, signal), parent: undefined, failure: undefined };
-    const outcomeFactory = inner.run(work, options, false).then((outcome) => {
+    const outcome = inner.run(work, options, false) as Promise<Outcome<unknown>>;
+    const outcomeFactory = outcome.then((result) => {
       const byRequest = this.#flights.get(key);
       if (byRequest?.get(distinction) === flight) byRequest.delete(distinction);
       if (byRequest?.size === 0) this.#flights.delete(key);
-      return shareOutcome(callers.count, outcome as Outcome<unknown>);
+      return callers.count < 2 ? () => result : shareOutcome(result, this.runtime.platform);
     });
-    const flight: Flight = { outcomeFactory, callers, request: options.request };
+    const flight: Flight = { outcome, outcomeFactory, callers, request: options.request };
     this.#flights.set(key, (this.#flights.get(key) ?? new Map<string, Flight>()).set(distinction, flight));
     return flight;
   }
@@ -115,38 +138,4 @@ function isJoinable({ callers }: Flight): boolean {
  */
 export function coalesce(options?: PolicyOptions): Coalesce {
   return new Coalesce(options);
-}
-
-/** Request headers that can turn a response into a 206, 304 or 412, which is of no use to other callers. */
-const CONDITION_HEADERS = [
-  'range',
-  'if-range',
-  'if-match',
-  'if-none-match',
-  'if-modified-since',
-  'if-unmodified-since',
-];
-
-/** Requests with one key share a flight only if this is equal too. */
-function distinguish(request: RequestIdentity | undefined): string {
-  if (request === undefined) return '';
-  const parts = [request.variant ?? '', ...CONDITION_HEADERS.map((name) => request.getHeader(name) ?? '')];
-  return parts.every((part) => part === '') ? '' : JSON.stringify(parts);
-}
-
-/**
- * Returns a function that gives each caller the outcome. If the value is an HTTP response, each caller gets its own
- * copy.
- */
-async function shareOutcome(callerCount: number, outcome: Outcome<unknown>): Promise<() => Outcome<unknown>> {
-  const failure = !outcome.ok && outcome.error instanceof FailedResponse ? outcome.error : null;
-  const response = outcome.ok ? outcome.value : failure?.response;
-  if (callerCount < 2 || !isUnreadResponse(response)) return () => outcome;
-  try {
-    const copyResponse = await bufferResponse(response);
-    if (failure === null) return () => ({ ...outcome, value: copyResponse() });
-    return () => ({ ok: false, error: failure.withResponse(copyResponse() as object) });
-  } catch (error) {
-    return () => ({ ok: false, error });
-  }
 }

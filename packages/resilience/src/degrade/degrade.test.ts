@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { isTransient } from '../base/classify.ts';
 import type { Outcome } from '../base/outcome.ts';
 import { breaker } from '../breaker/breaker.ts';
+import { isTransient } from '../classify/classify.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { Deferred, genericError, httpError, track, VirtualPlatform } from '../testing/support.test-support.ts';

@@ -1,7 +1,7 @@
-import { isMaskable } from '../base/classify.ts';
 import { checkSyncCallback, formatValue, misconfigured, withDefaults } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
-import { releaseResponse } from '../base/response.ts';
+import { isMaskable } from '../classify/classify.ts';
+import { releaseResponse } from '../http/response.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import {

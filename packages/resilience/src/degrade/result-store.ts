@@ -1,8 +1,11 @@
-import type { UseLimits } from './http-caching.ts';
+import type { Replay, UseLimits } from '../http/caching.ts';
 
 export interface StoredResult {
-  /** Returns the result. For an HTTP response, each call returns a new copy. */
-  readonly read: () => unknown;
+  /** Stands for the kind of request, and for its user unless the result is public. */
+  readonly variant: string;
+  /** The credentials of that user, or null. */
+  readonly owner: string | null;
+  readonly replay: Replay;
   readonly storedMs: number;
   readonly limits: UseLimits;
 }
@@ -10,7 +13,7 @@ export interface StoredResult {
 /** All that is known under one key. It exists while it has entries or calls in flight. */
 interface Resource {
   readonly key: string;
-  /** By `RequestIdentity.variant`. */
+  /** By variant. */
   readonly entries: Map<string, Entry>;
   callCount: number;
   /** The serial number of the latest removal. Calls that began before it store nothing. */
@@ -19,7 +22,6 @@ interface Resource {
 
 interface Entry extends StoredResult {
   readonly resource: Resource;
-  readonly variant: string;
   readonly serial: number;
 }
 
@@ -58,26 +60,27 @@ export class ResultStore {
     this.#forgetIfUnused(resource);
   }
 
-  get({ resource }: Ticket, variant: string): StoredResult | undefined {
-    return resource.entries.get(variant);
+  /** Returns the results of these variants, the latest first. */
+  list({ resource }: Ticket, variants: readonly string[]): StoredResult[] {
+    return variants.flatMap((variant) => resource.entries.get(variant) ?? []).sort((a, b) => b.serial - a.serial);
   }
 
-  set({ resource, serial }: Ticket, variant: string, result: StoredResult): void {
+  set({ resource, serial }: Ticket, result: StoredResult): void {
+    const { variant } = result;
     const previous = resource.entries.get(variant);
     if (serial < resource.removalSerial || serial < (previous?.serial ?? 0)) return;
     if (previous !== undefined) this.#entries.delete(previous);
-    const entry = { ...result, resource, variant, serial };
+    const entry = { ...result, resource, serial };
     resource.entries.set(variant, entry);
     this.#entries.add(entry);
     const [oldest] = this.#entries;
     if (oldest !== undefined && this.#entries.size > this.#maxEntries) this.#delete(oldest);
   }
 
-  /** Removes what older calls have stored for one variant, or for all. */
-  remove({ resource, serial }: Ticket, variant?: string): void {
+  /** Removes what older calls have stored, or the selected part of it. */
+  remove({ resource, serial }: Ticket, isSelected = (_: StoredResult) => true): void {
     resource.removalSerial = Math.max(resource.removalSerial, serial);
-    const entries = variant === undefined ? [...resource.entries.values()] : [resource.entries.get(variant)];
-    for (const entry of entries) if (entry !== undefined && entry.serial < serial) this.#delete(entry);
+    for (const entry of resource.entries.values()) if (entry.serial < serial && isSelected(entry)) this.#delete(entry);
   }
 
   /** Removes what any call so far has stored or will store, because even a later call may have read the old state. */

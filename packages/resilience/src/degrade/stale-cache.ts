@@ -1,13 +1,12 @@
-import { classify, isMaskable } from '../base/classify.ts';
 import { checkInteger, checkSyncCallback, type Duration, toPositiveDurationMs, withDefaults } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
-import { bufferResponse, isUnreadResponse, releaseResponse } from '../base/response.ts';
-import { getErrorStatus, getHttpStatus } from '../base/service-error.ts';
-import { matchesSelectingHeaders } from '../base/vary.ts';
-import type { Call, RequestIdentity } from '../pipeline/call.ts';
+import { classify, isMaskable } from '../classify/classify.ts';
+import { decideCacheAction, findRevoked, type Recording, type Replay, record } from '../http/caching.ts';
+import type { RequestIdentity } from '../http/request-identity.ts';
+import { releaseResponse } from '../http/response.ts';
+import type { Call } from '../pipeline/call.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import { ADMITTED, type EnterResult, type LeaveResult, PENDING, PROPAGATE, SlowPathStage } from '../pipeline/stage.ts';
-import { decideCacheAction, isRevoking } from './http-caching.ts';
 import { ResultStore, type StoredResult, type Ticket } from './result-store.ts';
 
 export interface StaleCacheOptions extends PolicyOptions {
@@ -55,9 +54,9 @@ export class StaleCache extends Policy<never, 'key'> {
   }
 
   /** @internal Returns the stored result, if it may stand for this request now. */
-  find({ ticket, variant, request }: CachedCall): StoredResult | undefined {
-    const result = this.results.get(ticket, variant);
-    if (result === undefined || !matchesSelectingHeaders(result.limits.selectingHeaders, request)) return undefined;
+  find(cachedCall: CachedCall): StoredResult | undefined {
+    const result = this.#findLatest(cachedCall);
+    if (result === undefined) return undefined;
     const ageMs = this.runtime.now() - result.storedMs;
     return ageMs <= Math.min(this.#maxAgeMs, result.limits.usableForMs) ? result : undefined;
   }
@@ -67,34 +66,48 @@ export class StaleCache extends Policy<never, 'key'> {
     this.#hitCount++;
     call.degraded = 'stale';
     call.reporter.degraded('stale');
-    return result.read();
+    return result.replay(this.runtime.now() - result.storedMs);
   }
 
-  /** @internal Updates the cache from a successful result. If it must read a body first, returns that promise. */
-  update({ ticket, variant, request }: CachedCall, value: unknown): Promise<void> | null {
+  /** @internal Updates the cache from a successful result. If it must read a body first, returns the recording. */
+  update(cachedCall: CachedCall, value: unknown): Recording | null {
+    const { ticket, variants, request } = cachedCall;
     const { results } = this;
     const action = decideCacheAction(value, request);
     const storedMs = this.runtime.now();
-    if (action.type === 'discard') results.remove(ticket, variant);
+    const discard = (): void => results.remove(ticket, ({ variant }) => variants.includes(variant));
+    if (action.type === 'discard') discard();
     if (action.type === 'confirm') {
-      const stored = results.get(ticket, variant);
+      const stored = this.#findLatest(cachedCall);
       if (action.validator !== undefined && stored?.limits.validator === action.validator)
-        results.set(ticket, variant, { ...stored, storedMs });
+        results.set(ticket, { ...stored, storedMs });
     }
     if (action.type !== 'store') return null;
-    const store = (read: () => unknown): void =>
-      results.set(ticket, variant, { read, storedMs, limits: action.limits });
-    // Buffer a clone, because the caller reads the original. If reading the body fails, nothing is cached.
-    if (isUnreadResponse(value)) return bufferResponse(value.clone()).then(store);
-    store(() => value);
-    return null;
+    const { limits, isPublic } = action;
+    const owner = isPublic ? null : (request?.credentials ?? '');
+    const store = (replay: Replay | null): void =>
+      replay === null
+        ? discard()
+        : results.set(ticket, { variant: variants[isPublic ? 1 : 0], owner, replay, storedMs, limits });
+    const recording = record(value);
+    if (typeof recording === 'function') {
+      store(recording);
+      return null;
+    }
+    // If reading the body fails, nothing is cached.
+    recording.replay.then(store, () => {});
+    return recording;
+  }
+
+  #findLatest({ ticket, variants, request }: CachedCall): StoredResult | undefined {
+    return this.results.list(ticket, variants).find(({ limits }) => limits.audience(request));
   }
 }
 
 /** A call that takes part in the cache. */
 interface CachedCall {
   readonly ticket: Ticket;
-  readonly variant: string;
+  readonly variants: readonly [own: string, forAll: string];
   readonly request: RequestIdentity | undefined;
 }
 
@@ -128,7 +141,7 @@ class StaleCacheStage extends SlowPathStage {
     const ticket = call.stageState[this.#depth] as Ticket | null;
     if (ticket === null) return PROPAGATE;
     const close = (): void => this.#cache.results.close(ticket);
-    let buffering: Promise<void> | null = null;
+    let buffering: Promise<unknown> | null = null;
     try {
       buffering = this.#applyOutcome(call, ticket);
     } finally {
@@ -139,7 +152,7 @@ class StaleCacheStage extends SlowPathStage {
   }
 
   /** Updates the cache or replaces the outcome. If the cache is still reading a body, returns that promise. */
-  #applyOutcome(call: Call, ticket: Ticket): Promise<void> | null {
+  #applyOutcome(call: Call, ticket: Ticket): Promise<unknown> | null {
     const cache = this.#cache;
     const request = call.options?.request;
     const outcome = call.outcome();
@@ -147,11 +160,15 @@ class StaleCacheStage extends SlowPathStage {
     // is as old as the call that fetched it, which applies it itself.
     const isFromTarget = call.degraded === undefined && !call.hasJoinedFlight;
     const isSuccess = isFromTarget && classify(outcome) === 'success';
+    const revoked = isFromTarget ? findRevoked(outcome) : null;
+    const { variant = '', credentials = '' } = request ?? {};
     if (request?.mayChangeResource === true) {
       if (isSuccess) cache.results.invalidate(ticket);
-    } else if (isFromTarget && isRevoking(getStatus(outcome))) cache.results.remove(ticket);
-    if (request?.variant === null || call.isCancelledFromOutside(this.#depth)) return null;
-    const cachedCall = { ticket, variant: request?.variant ?? '', request };
+    } else if (revoked !== null) {
+      cache.results.remove(ticket, ({ owner }) => revoked === 'all' || owner === null || owner === credentials);
+    }
+    if (variant === null || call.isCancelledFromOutside(this.#depth)) return null;
+    const cachedCall: CachedCall = { ticket, variants: [`${credentials}\n${variant}`, `public\n${variant}`], request };
     if (cache.shouldReplace(outcome)) {
       const result = cache.find(cachedCall);
       if (result === undefined) return null;
@@ -159,22 +176,18 @@ class StaleCacheStage extends SlowPathStage {
       call.succeed(cache.serve(call, result));
       return null;
     }
-    const buffering = isSuccess ? cache.update(cachedCall, call.value) : null;
-    // Hold the response back only if a stored result could replace it. An endless body is thus never awaited.
-    if (buffering === null || cache.find(cachedCall) === undefined) return buffering;
-    const response = call.value;
+    const recording = isSuccess ? cache.update(cachedCall, call.value) : null;
+    if (recording === null) return null;
     const replaceFailure = (error: unknown): unknown => {
       const isReplaceable = !call.isCancelled && cache.shouldReplace({ ok: false, error });
       const result = isReplaceable ? cache.find(cachedCall) : undefined;
-      return result === undefined ? response : cache.serve(call, result);
+      if (result !== undefined) return cache.serve(call, result);
+      if (recording.canStream) return recording.copy();
+      throw error;
     };
-    call.pending = buffering.then(() => response, replaceFailure);
-    return buffering;
+    // Hold the response back only if a stored result could replace it.
+    if (recording.canStream && cache.find(cachedCall) === undefined) call.value = recording.copy();
+    else call.pending = recording.replay.then(() => recording.copy(), replaceFailure);
+    return recording.replay;
   }
-}
-
-function getStatus(outcome: Outcome<unknown>): number | undefined {
-  if (outcome.ok) return getHttpStatus(outcome.value);
-  const { error } = outcome;
-  return error instanceof Error ? getErrorStatus(error, error.message) : getHttpStatus(error);
 }

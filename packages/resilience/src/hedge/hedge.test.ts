@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { isTransient } from '../base/classify.ts';
+import { isTransient } from '../classify/classify.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';

@@ -9,8 +9,8 @@ import {
   withDefaults,
 } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
-import { releaseResponse } from '../base/response.ts';
-import { claimsNoEffect } from '../base/service-error.ts';
+import { claimsNoEffect } from '../classify/service-error.ts';
+import { releaseResponse } from '../http/response.ts';
 import type { Call, Work } from '../pipeline/call.ts';
 import type { Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';

@@ -1,4 +1,3 @@
-import { classify, isTimeout, isTransient, type OutcomeClass } from '../base/classify.ts';
 import {
   checkInteger,
   checkOneOf,
@@ -12,7 +11,8 @@ import {
 import { isResilienceError, type Outcome, type OutcomePredicate } from '../base/outcome.ts';
 import { BulkheadStage } from '../bulkhead/bulkhead.ts';
 import { BulkheadCore } from '../bulkhead/bulkhead-core.ts';
-import { onBodyVerdict } from '../pipeline/body-verdict.ts';
+import { classify, isTimeout, isTransient } from '../classify/classify.ts';
+import type { OutcomeClass } from '../classify/outcome-class.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import { type EnterResult, type LeaveResult, PROPAGATE, SlowPathStage } from '../pipeline/stage.ts';
@@ -146,12 +146,9 @@ class AdaptiveStage extends SlowPathStage {
       const sample = { durationMs: call.runtime.now() - startedMs, running };
       const isCancelled = call.isCancelledFromOutside(this.#depth);
       const dropped = call.ok || call.hasStarted ? this.#wasDropped(call.outcome(), isCancelled) : null;
-      const body = dropped === false ? call.watchBody() : null;
-      if (body === null) this.#record(sample, dropped);
-      else
-        onBodyVerdict(body, call.context, (failure) =>
-          this.#record(sample, failure === null ? false : this.#wasDropped(failure, failure.isCancelled)),
-        );
+      this.#record(sample, dropped);
+      if (dropped === false)
+        call.onResultEnd((failure) => this.#record(sample, failure && this.#wasDropped(failure, failure.isCancelled)));
     } finally {
       this.#bulkheadStage.leave(call);
     }

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { isTransient } from '../base/classify.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
+import { isTransient } from '../classify/classify.ts';
 import { coalesce } from '../coalesce/coalesce.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { genericError, httpError, track, VirtualPlatform } from '../testing/support.test-support.ts';

@@ -33,6 +33,12 @@ export class ThrottleCore {
     this.#window.record(now, !accepted, false);
   }
 
+  /** @internal Records that an accepted call has failed after all. */
+  reviseAccepted(now: number): void {
+    this.#window.advance(now);
+    if (!this.#window.reviseSuccess()) this.settle(now, false);
+  }
+
   rejectionProbability(now: number): number {
     const window = this.#window;
     window.advance(now);

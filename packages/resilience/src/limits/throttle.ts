@@ -1,11 +1,9 @@
-import { getBodyVerdict, getVerdict, type Verdict } from '../base/classify.ts';
 import { checkRange, checkSyncCallback, type Duration, toPositiveDurationMs, withDefaults } from '../base/options.ts';
 import type { OutcomePredicate } from '../base/outcome.ts';
-import { onBodyVerdict } from '../pipeline/body-verdict.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import { ADMITTED, type EnterResult, type LeaveResult, PROPAGATE, SlowPathStage } from '../pipeline/stage.ts';
-import type { Runtime } from '../runtime/runtime.ts';
+import { getBodyVerdict, getVerdict } from '../pipeline/verdict.ts';
 import { ThrottleCore } from './throttle-core.ts';
 
 export interface ThrottleOptions extends PolicyOptions {
@@ -80,14 +78,13 @@ class ThrottleStage extends SlowPathStage {
   override leave(call: Call): LeaveResult {
     const neverStarted = !call.ok && !call.hasStarted;
     const verdict = neverStarted ? 'ignored' : getVerdict(call, this.#depth, this.#isFailure);
-    const { runtime, context } = call;
-    const body = verdict === 'success' ? call.watchBody() : null;
-    if (body === null) this.#settle(runtime, verdict);
-    else onBodyVerdict(body, context, (failure) => this.#settle(runtime, getBodyVerdict(failure, this.#isFailure)));
-    return PROPAGATE;
-  }
-
-  #settle(runtime: Runtime, verdict: Verdict): void {
+    const { runtime } = call;
     if (verdict !== 'ignored') this.#core.settle(runtime.now(), verdict === 'success');
+    if (verdict === 'success') {
+      call.onResultEnd((failure) => {
+        if (getBodyVerdict(failure, this.#isFailure) === 'failure') this.#core.reviseAccepted(runtime.now());
+      });
+    }
+    return PROPAGATE;
   }
 }

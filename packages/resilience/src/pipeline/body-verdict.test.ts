@@ -169,15 +169,19 @@ test.each([
 });
 
 describe('a probe', () => {
-  test('whose body hangs until the timeout opens the breaker again, even after probeFor', async () => {
+  test('whose body hangs until the timeout opens the breaker again, and for longer', async () => {
     const { clock, circuit, halfOpen } = setUp();
     await halfOpen();
     const users = service('users', { runtime: clock.runtime, fetch: fetchEndlessBody, perAttempt: [circuit] });
     track((await users.fetch('http://users/')).text());
     await clock.advance('4s');
-    await expect(users.fetch('http://users/')).rejects.toMatchObject({ code: 'CIRCUIT_OPEN' });
+    track((await users.fetch('http://users/')).text());
     await clock.advance('1s');
-    expect(circuit.state).toMatchObject({ state: 'open', lastFailure: { error: { code: 'TIMEOUT' } } });
+    expect(circuit.state).toMatchObject({
+      state: 'open',
+      retryAfterMs: 2_000,
+      lastFailure: { error: { code: 'TIMEOUT' } },
+    });
   });
 
   test('whose body is an endless stream closes the breaker', async () => {
@@ -191,3 +195,29 @@ describe('a probe', () => {
     expect(users.inspect().inFlight).toBe(2);
   });
 });
+
+describe.each([{ consecutiveFailures: 3 }, { failureRate: 0.5 }, { failureRate: 0.5, calls: 10 }])(
+  'a breaker with %o',
+  (options) => {
+    test('stays closed if running streams lie between its failures', async () => {
+      const { circuit, call, fail } = setUp(options);
+      for (let count = 1; count <= 100; count++) {
+        if (count % 5 === 0) await fail();
+        else track((await call()).response.text());
+      }
+      expect(circuit.state.state).toBe('closed');
+    });
+
+    test('opens if all bodies fail, although new calls keep beginning', async () => {
+      const { circuit, call } = setUp(options);
+      const running = [];
+      while (circuit.state.state === 'closed' && running.length < 30) {
+        const { response, breakOff } = await call();
+        running.push({ text: response.text().catch(() => ''), breakOff });
+        running.at(-5)?.breakOff();
+        await running.at(-5)?.text;
+      }
+      expect(circuit.state.state).toBe('open');
+    });
+  },
+);

@@ -1,5 +1,5 @@
 import { ResilienceError } from '../base/outcome.ts';
-import type { WatchedBody } from '../base/watched-body.ts';
+import type { WatchedBody } from '../http/watched-body.ts';
 import type { TimerHandle } from '../runtime/runtime.ts';
 import { scheduleInSteps } from '../runtime/stepped-timer.ts';
 import type { Call } from './call.ts';
@@ -73,7 +73,6 @@ export class CallTimer {
 
   /** Counts a timeout if this timer aborts a body that somebody reads. */
   #countTimeoutOf(body: WatchedBody): void {
-    body.hasTimeLimit = true;
     body.onVerdict((failure) => {
       const wasAborted = this.#error !== null && this.#context?.cancelReason === this.#error;
       if (failure !== null && wasAborted) this.#reporter.timedOut(this.#limit.afterMs);
@@ -89,7 +88,13 @@ export class CallTimer {
     }
     // If the timeout expires between two attempts, the previous attempt's error becomes the cause.
     const cause = call.isRunning ? undefined : call.error;
-    const error = createTimeoutError(this.#limit, this.#reporter.pipeline, call.context !== null, cause);
+    const error = createTimeoutError(
+      this.#limit,
+      this.#reporter.pipeline,
+      call.context !== null,
+      cause,
+      call.options?.failover?.instance,
+    );
     this.#error = error;
     call.reporter.timedOut(this.#limit.afterMs);
     call.cancel(this.#depth, error, this.#isCooperative);
@@ -110,10 +115,11 @@ function createTimeoutError(
   pipeline: string,
   hasStarted: boolean,
   cause: unknown,
+  instance?: string,
 ): ResilienceError<'TIMEOUT'> {
   const label = pipeline === limit.name ? `"${limit.name}"` : `"${limit.name}" of "${pipeline}"`;
   const effect = hasStarted ? 'The work may have been executed.' : 'The work was not started.';
   const remedy = limit.isAttemptTimeout === true ? ` ${ATTEMPT_TIMEOUT_REMEDY}` : '';
-  const message = `${label} timed out after ${limit.afterMs} ms. ${effect}${remedy}`;
+  const message = `${label} timed out after ${limit.afterMs} ms${instance ? ` at ${instance}` : ''}. ${effect}${remedy}`;
   return new ResilienceError('TIMEOUT', message, undefined, cause === undefined ? undefined : { cause });
 }

@@ -8,12 +8,15 @@ import {
   type ResilienceCode,
   type ResilienceError,
 } from '../base/outcome.ts';
-import { type WatchedBody, watchBody } from '../base/watched-body.ts';
+import type { RequestIdentity } from '../http/request-identity.ts';
+import { FailedResponse, findBodyStream } from '../http/response.ts';
+import { STREAM_AFTER_MS, type WatchedBody, watchBody } from '../http/watched-body.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { CallTimer } from './call-timer.ts';
-import { Context, cancelWithSignal, FailedResponse, findBodyStream } from './context.ts';
+import { Context, cancelWithSignal } from './context.ts';
 import type { Reporter } from './reporter.ts';
 import { REJECTED, type Waiter } from './stage.ts';
+import { type BodyFailure, onBodyVerdict } from './verdict.ts';
 
 export type Work<T> = (context: Context) => T | PromiseLike<T>;
 
@@ -58,15 +61,24 @@ export interface CallOptions extends RunOptions {
   readonly failure?: unknown;
   /** Set by a service's `fetch`, along with `key`. */
   readonly request?: RequestIdentity | undefined;
+  /** Set by a service's `fetch` if it calls a balancer. */
+  readonly failover?: Failover | undefined;
 }
 
-/** What `coalesce` and `staleCache` must know about an HTTP request, beyond its key. */
-export interface RequestIdentity {
-  /** Stands for the method and the body; empty for GET. Null if the request must get a response of its own. */
-  readonly variant: string | null;
-  readonly mayChangeResource: boolean;
-  /** `name` is in lower case. */
-  getHeader(name: string): string | undefined;
+/** Tells `retry` about the instances of a target. */
+export interface Failover {
+  /** The address to which the latest attempt went. */
+  readonly instance: string | undefined;
+  /** Whether the failed attempt may be repeated at an instance that the call has not tried. */
+  canFailOver(outcome: Outcome<unknown>): boolean;
+}
+
+/** The part of a result that arrives after the call has returned, such as the body of a response. */
+export interface PendingResult {
+  /** Whether anybody has begun to read it. */
+  isRead(): boolean;
+  /** Reports a success now, unless the result is being read and is too young to be a stream. */
+  presumeSuccess(): void;
 }
 
 const NO_SIGNALS: readonly AbortSignal[] = [];
@@ -218,6 +230,24 @@ export class Call {
     return body;
   }
 
+  /**
+   * Reports how the rest of a successful result ends. Returns null if there is no rest. `isRevision` marks a failure
+   * after a presumed success. The listener must not reference the call.
+   */
+  onResultEnd(listener: (failure: BodyFailure | null, isRevision: boolean) => void): PendingResult | null {
+    const body = this.watchBody();
+    if (body === null) return null;
+    const { runtime } = this;
+    const streamAtMs = runtime.now() + STREAM_AFTER_MS;
+    const reportSuccess = onBodyVerdict(body, this.context, listener);
+    return {
+      isRead: () => body.hasReader,
+      presumeSuccess() {
+        if (!body.hasReader || runtime.now() >= streamAtMs) reportSuccess();
+      },
+    };
+  }
+
   /** Whether anybody outside the frame can cancel the call. */
   get canCallerCancel(): boolean {
     return this.#signals.length > 0 || this.#timer !== null;
@@ -244,7 +274,13 @@ export class Call {
     this.reporter.recordRejection(code);
     const { error } = this;
     const wasLocalRejection = isResilienceError(error) && (error.code === 'REJECTED' || error.code === 'RATE_LIMITED');
-    return createRejection(code, message, retryAfterMs, this.throws, wasLocalRejection ? error.cause : error);
+    return createRejection(
+      code,
+      this.reporter.nameIn(message),
+      retryAfterMs,
+      this.throws,
+      wasLocalRejection ? error.cause : error,
+    );
   }
 
   /** Counts the finished call as succeeded or failed. A call that returns a response ends with its body. */

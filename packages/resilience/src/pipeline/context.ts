@@ -1,13 +1,5 @@
-import type { GiveUpReason } from '../base/outcome.ts';
-import { getOriginalBody } from '../base/response.ts';
+import { nextAttemptSerial } from '../base/attempt-serial.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-
-/** Counts the attempts in this process, so that they can be ordered by start time. */
-let attemptCounter = 0;
-
-export function lastAttemptSerial(): number {
-  return attemptCounter;
-}
 
 /** The context of one attempt, passed to the `work` callback. Forward the context as `parent` to a nested pipeline. */
 export class Context {
@@ -18,7 +10,7 @@ export class Context {
   /** Whether this attempt is a retry, or runs within one. If so, a retry budget has already been charged for it. */
   readonly isRetry: boolean;
   /** @internal Orders all attempts in this process by start time. */
-  readonly serial: number = ++attemptCounter;
+  readonly serial: number = nextAttemptSerial();
   readonly #runtime: Runtime;
   /** Allocated lazily: most attempts never read their signal, and finish without being cancelled. */
   #cancellation: Cancellation | null = null;
@@ -132,27 +124,6 @@ class Cancellation {
 
 // ── bodies that callers read after the call ────────────────────────────────────────────────────────────────────
 
-/** Wraps a response that counts as a failure. The caller still gets the response if no attempt succeeds. */
-export class FailedResponse extends Error {
-  override readonly name = 'FailedResponse';
-  readonly status: number;
-  readonly headers: unknown;
-  readonly response: object;
-  /** Set by the retry policy that gave up on this response. */
-  retryStopReason: GiveUpReason | undefined = undefined;
-
-  constructor(status: number, response: object) {
-    super(`HTTP ${status}`);
-    this.status = status;
-    this.headers = (response as { readonly headers?: unknown }).headers;
-    this.response = response;
-  }
-
-  withResponse(response: object): FailedResponse {
-    return Object.assign(new FailedResponse(this.status, response), { retryStopReason: this.retryStopReason });
-  }
-}
-
 /**
  * Removes the timer and the abort listener of a response body once the body is garbage-collected. Created on first use,
  * because older worker runtimes lack `FinalizationRegistry`. There, the timer and the listener remain until they fire.
@@ -175,20 +146,4 @@ export function cancelWithSignal(body: object, context: Context, signal: AbortSi
   }
   signal.addEventListener('abort', listener);
   whenCollected(body, () => signal.removeEventListener('abort', listener));
-}
-
-/**
- * Finds the readable stream in a result. The stream may be the result itself (`node:http`), its `body` (`fetch`,
- * `undici`) or its `data` (axios). Duplex streams such as sockets do not count, because they outlive the call that
- * opened them.
- */
-export function findBodyStream(result: unknown): object | null {
-  if (typeof result !== 'object' || result === null) return null;
-  const { data } = result as { readonly data?: unknown };
-  return [result, getOriginalBody(result), data].find(isReadOnlyStream) ?? null;
-}
-
-function isReadOnlyStream(value: unknown): value is object {
-  if (typeof value !== 'object' || value === null || 'write' in value) return false;
-  return 'getReader' in value || Symbol.asyncIterator in value;
 }

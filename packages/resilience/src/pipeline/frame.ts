@@ -1,6 +1,6 @@
 import { formatValue, misconfigured } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
-import { isResponse } from '../base/response.ts';
+import { isResponse } from '../http/response.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { Call, type CallOptions, type Work } from './call.ts';
 import { Context } from './context.ts';

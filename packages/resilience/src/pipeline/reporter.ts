@@ -1,8 +1,8 @@
 import { Listeners } from '../base/listeners.ts';
 import type { Degradation, GiveUpReason, Outcome, ResilienceCode } from '../base/outcome.ts';
-import type { WatchedBody } from '../base/watched-body.ts';
-import { onBodyVerdict } from './body-verdict.ts';
+import type { WatchedBody } from '../http/watched-body.ts';
 import type { Context } from './context.ts';
+import { onBodyVerdict } from './verdict.ts';
 
 /** An event that a pipeline reports to its subscribers. */
 export type PipelineEvent =
@@ -79,6 +79,13 @@ export class Reporter {
       if (failure === null) this.succeeded++;
       else this.failed++;
     });
+  }
+
+  /** Adds the pipeline's name to the message of a policy, which begins with the policy's name in quotes. */
+  nameIn(message: string): string {
+    const { pipeline } = this;
+    const isNamed = message[pipeline.length + 1] === '"' && message.startsWith(pipeline, 1);
+    return isNamed ? message : `In "${pipeline}", ${message}`;
   }
 
   retry(attempt: number, delayMs: number, outcome: Outcome<unknown>): void {

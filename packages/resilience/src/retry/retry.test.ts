@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from 'vitest';
-import { isTransient } from '../base/classify.ts';
-import { retryAfterOf } from '../base/response.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
+import { isTransient } from '../classify/classify.ts';
+import { retryAfterOf } from '../http/retry-after.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { Runtime } from '../runtime/runtime.ts';
 import {

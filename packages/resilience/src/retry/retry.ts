@@ -1,4 +1,3 @@
-import { classify, getTraits, type OutcomeClass } from '../base/classify.ts';
 import { Listeners } from '../base/listeners.ts';
 import {
   checkCallback,
@@ -18,11 +17,15 @@ import {
   type OutcomePredicate,
   ResilienceError,
 } from '../base/outcome.ts';
-import { mayHaveBeenRedirected, observeRedirects } from '../base/redirects.ts';
-import { releaseResponse, retryAfterOf } from '../base/response.ts';
-import { claimsNoEffect, detectLibraryRetries, isFromSafeRequest, type LibraryRetries } from '../base/service-error.ts';
+import { classify, getTraits } from '../classify/classify.ts';
+import type { OutcomeClass } from '../classify/outcome-class.ts';
+import { claimsNoEffect } from '../classify/service-error.ts';
+import { detectLibraryRetries, isFromSafeRequest, type LibraryRetries } from '../http/client-errors.ts';
+import { mayHaveBeenRedirected, observeRedirects } from '../http/redirects.ts';
+import { FailedResponse, releaseResponse } from '../http/response.ts';
+import { retryAfterOf } from '../http/retry-after.ts';
 import type { Call } from '../pipeline/call.ts';
-import { type Context, FailedResponse } from '../pipeline/context.ts';
+import { type Context } from '../pipeline/context.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import {
   ADMITTED,
@@ -166,7 +169,7 @@ export class Retry extends Policy {
 
   /** @internal */
   override createPart(depth: number): PipelinePart {
-    const stage = new RetryStage(this.core, this.options, this.#listeners, depth);
+    const stage = new RetryStage(this.core, this.options, this.#listeners, depth, this instanceof FailoverRetry);
     return { type: 'stage', stage, cancels: false, gate: false };
   }
 
@@ -177,6 +180,9 @@ export class Retry extends Policy {
     return { maxRetries, budgetAvailable: budget?.available ?? null, budgetRefused: budget?.deniedCount ?? 0 };
   }
 }
+
+/** @internal Retries only what a call's `Failover` can send to another instance. */
+export class FailoverRetry extends Retry {}
 
 /**
  * Retries transient failures with exponential backoff and jitter, within a retry budget.
@@ -202,8 +208,16 @@ class RetryStage implements Stage {
   readonly #options: RetryOptions;
   readonly #listeners: Listeners<RetryEvent>;
   readonly #depth: number;
+  readonly #onlyFailsOver: boolean;
 
-  constructor(core: RetryCore, options: RetryOptions, listeners: Listeners<RetryEvent>, depth: number) {
+  constructor(
+    core: RetryCore,
+    options: RetryOptions,
+    listeners: Listeners<RetryEvent>,
+    depth: number,
+    onlyFailsOver: boolean,
+  ) {
+    this.#onlyFailsOver = onlyFailsOver;
     this.#core = core;
     this.#options = options;
     this.#listeners = listeners;
@@ -233,12 +247,15 @@ class RetryStage implements Stage {
   }
 
   #retryOrGiveUp(call: Call, outcome: Outcome<unknown>, outcomeClass: OutcomeClass, retryable: boolean): LeaveResult {
+    const failsOver = call.hasStarted && call.options?.failover?.canFailOver(outcome) === true;
+    if (this.#onlyFailsOver && !failsOver) return PROPAGATE;
     const retryState = this.#getOrCreateState(call);
     const serial = call.context?.serial ?? 0;
     if (retryState.failures === 0) retryState.firstSerial = serial;
-    const retryAfterMs = this.#retryAfterMs(call, outcome);
+    // One instance's Retry-After does not apply to the next.
+    const retryAfterMs = failsOver ? undefined : this.#retryAfterMs(call, outcome);
     const wasRejectedByTarget = outcomeClass === 'unavailable' && retryAfterMs !== undefined;
-    const cannotRunAgain = call.options?.once === true && call.hasStarted;
+    const cannotRunAgain = call.options?.once === true && call.hasStarted && !failsOver;
     const isRedirected = call.hasStarted && call.context !== null && mayHaveBeenRedirected(call.context, outcome);
     const failure = {
       retryable: retryable && outcomeClass !== 'aborted' && outcomeClass !== 'nonRetryable',
@@ -298,7 +315,7 @@ class RetryStage implements Stage {
     const isExhausted = reason === 'attempts' || reason === 'deadline';
     if (isExhausted && typeof error === 'object' && error !== null) exhaustedErrors.set(error, attempts);
     if (error instanceof FailedResponse) error.retryStopReason = reason;
-    else if (reason === 'budget') call.fail(createBudgetError(error));
+    else if (reason === 'budget' && !this.#onlyFailsOver) call.fail(createBudgetError(error));
   }
 
   #getOrCreateState(call: Call): RetryState {

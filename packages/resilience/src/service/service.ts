@@ -9,18 +9,18 @@ import {
   withDefaults,
 } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
-import { getFailedStatus } from '../base/response.ts';
-import { isSafeMethod } from '../base/service-error.ts';
+import { isSafeMethod } from '../http/client-errors.ts';
+import { copyFetchArguments } from '../http/fetch-arguments.ts';
+import { identifyRequest } from '../http/request-identity.ts';
+import { FailedResponse, getFailedStatus } from '../http/response.ts';
 import { adaptiveLimit } from '../limits/adaptive-limit.ts';
 import type { CallOptions, Work } from '../pipeline/call.ts';
-import { FailedResponse } from '../pipeline/context.ts';
 import { Pipeline } from '../pipeline/pipeline.ts';
 import type { AnyPolicy, RequiredOptionsOf, RunOptionName, RunOptionsArgs, SubstituteOf } from '../pipeline/policy.ts';
-import { retry } from '../retry/retry.ts';
+import { FailoverRetry, retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { AttemptTimeout, timeout } from '../timeout/timeout.ts';
-import { copyFetchArguments } from './fetch-arguments.ts';
-import { identifyRequest } from './request-identity.ts';
+import { BALANCED_TARGET, type BalancedTarget } from './balanced-target.ts';
 
 type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
 
@@ -42,6 +42,11 @@ export interface ServiceOptions<PerCall extends readonly AnyPolicy[] = readonly 
   readonly perAttempt?: readonly AnyPolicy[];
   /** The `fetch` implementation that sends the requests. Default: the global `fetch`. */
   readonly fetch?: Fetch;
+  /**
+   * Lets `coalesce` and `staleCache` share responses among requests whose `Authorization` or `Cookie` differ. Set it only
+   * if these belong to your program, as a rotating token does, and never to a user. Default: false.
+   */
+  readonly ignoreCredentials?: boolean;
   /** The clock and random source shared by all policies. Default: the system's. */
   readonly runtime?: Runtime;
 }
@@ -55,6 +60,7 @@ export const SERVICE_DEFAULTS = {
   perCall: undefined,
   perAttempt: undefined,
   fetch: undefined,
+  ignoreCredentials: false,
 } as const;
 
 /** The `init` argument of `fetch`, with more options. */
@@ -86,6 +92,7 @@ type FetchInitArgs<RequiredOptions extends RunOptionName> = [RequiredOptions] ex
         (UncachedInit | { readonly [Name in RequiredOptions & keyof ServiceInit]-?: NonNullable<ServiceInit[Name]> }),
     ];
 
+const LIMITING_KINDS = ['timeout', 'rate-limit', 'bulkhead', 'adaptive-limit'];
 const DEFAULT_TIMEOUT_MS = 5_000;
 const ATTEMPT_TIMEOUT_FRACTION = 0.4;
 /**
@@ -100,12 +107,14 @@ export class Service<Substitute = never, RequiredOptions extends RunOptionName =
   RequiredOptions
 > {
   readonly #fetch: Fetch;
+  readonly #ignoresCredentials: boolean;
 
   constructor(name: string, options: ServiceOptions<readonly AnyPolicy[]> = {}) {
     checkUsage(typeof name === 'string', "service('users', { timeout: '5s' })");
     const resolved = withDefaults('service', options, SERVICE_DEFAULTS);
     checkCallback(resolved.fetch, 'fetch');
     super(name, buildPolicies(resolved));
+    this.#ignoresCredentials = checkOneOf(resolved.ignoreCredentials, 'ignoreCredentials', [true, false]);
     // The global `fetch` is looked up for each request, because tests and monitoring tools replace it.
     // oxlint-disable-next-line no-restricted-globals
     this.#fetch = resolved.fetch ?? ((input, init) => fetch(input, init));
@@ -125,18 +134,30 @@ export class Service<Substitute = never, RequiredOptions extends RunOptionName =
     const mayRetry = checkOneOf(idempotent ?? isSafeMethod(request.method), 'idempotent', [true, false]);
     checkOneOf(cacheable ?? false, 'cacheable', [true, false]);
     const isSingleAttempt = !mayRetry || !request.isReplayable;
+    // The `fetch` may wrap a balancer's, which must know what the method does not tell.
+    const innerInit =
+      idempotent === false || mayRetry !== isSafeMethod(request.method)
+        ? { ...request.init, idempotent }
+        : request.init;
+    const failover = findBalancer(this.#fetch)?.begin(request.input, innerInit);
     const options: CallOptions = {
+      failover,
       signal: request.signal,
       timeout: callTimeout,
       key,
-      request: key === undefined ? undefined : identifyRequest(request, cacheable ?? undefined),
+      request:
+        key === undefined ? undefined : identifyRequest(request, cacheable ?? undefined, this.#ignoresCredentials),
       idempotent: !isSingleAttempt,
       once: isSingleAttempt,
     };
-    // The `fetch` may be a balancer's, which retries too.
-    const innerInit = idempotent === false ? { ...request.init, idempotent } : request.init;
-    const work: Work<Response> = ({ signal }) => this.#fetch(request.input, { ...innerInit, signal });
-    return await this.run(work, ...([options] as unknown as RunOptionsArgs<RequiredOptions>));
+    const work: Work<Response> = ({ signal }) =>
+      failover?.attempt(signal) ?? this.#fetch(request.input, { ...innerInit, signal });
+    try {
+      return await this.run(work, ...([options] as unknown as RunOptionsArgs<RequiredOptions>));
+    } catch (error) {
+      if (error instanceof Error && error !== request.signal?.reason) Reflect.set(error, 'service', this.name);
+      throw error;
+    }
   };
 
   override async run<T>(work: Work<T>, ...options: RunOptionsArgs<RequiredOptions>): Promise<T | Substitute> {
@@ -193,17 +214,25 @@ function buildPolicies(options: ServiceOptions<readonly AnyPolicy[]>): readonly 
   const {
     limit = adaptiveLimit({ ...runtimeOption, ...queueOption, algorithm: 'aimd', initial: 100, queue: 10_000 }),
   } = options;
+  const balancer = findBalancer(options.fetch);
+  // A breaker or a fallback stands for the whole service, so it must not see a failure that another instance makes good.
+  const isPerInstance = ({ kind }: AnyPolicy): boolean => balancer === undefined || LIMITING_KINDS.includes(kind);
   const orderedPolicies: readonly (AnyPolicy | null)[] = [
     ...perCall,
     timeoutMs === null ? null : timeout({ ...runtimeOption, after: timeoutMs }),
-    retryPolicy,
-    ...perAttempt,
+    ...perAttempt.filter((policy) => !isPerInstance(policy)),
+    retryPolicy ?? (balancer ? new FailoverRetry({ ...balancer.retryOptions, ...runtimeOption }) : null),
+    ...perAttempt.filter(isPerInstance),
     limit,
     attemptTimeoutMs === null
       ? null
       : new AttemptTimeout({ ...runtimeOption, name: 'attempt', after: attemptTimeoutMs, body: false }),
   ];
   return orderedPolicies.filter((policy) => policy !== null) as unknown as readonly [AnyPolicy, ...AnyPolicy[]];
+}
+
+function findBalancer(send: Fetch | undefined): BalancedTarget | undefined {
+  return (send as { readonly [BALANCED_TARGET]?: BalancedTarget } | undefined)?.[BALANCED_TARGET];
 }
 
 function resolveTimeoutMs(

@@ -44,6 +44,10 @@ const query = (body: unknown, method = 'POST') => ({ method, body, cacheable: tr
 const PAIRS: [string, ServiceInit, ServiceInit, boolean][] = [
   ['two GETs', {}, { method: 'get' }, true],
   ['two HEADs', { method: 'HEAD' }, { method: 'HEAD' }, true],
+  ['one user', { headers: { cookie: 'ann' } }, { headers: [['Cookie', 'ann']] }, true],
+  ['two cookies', { headers: { cookie: 'ann' } }, { headers: { cookie: 'bob' } }, false],
+  ['a user and a guest', { headers: { Authorization: 'ann' } }, {}, false],
+  ['a guest and a user', {}, { headers: { authorization: 'bob' } }, false],
   ['a HEAD and a GET', { method: 'HEAD' }, {}, false],
   ['a GET and a POST', {}, { method: 'POST' }, false],
   ['a POST and a GET', { method: 'POST' }, {}, false],
@@ -143,10 +147,18 @@ describe('staleCache', () => {
     ['no-store in the request', ok('new'), '503', { headers: { 'Cache-Control': 'no-store' } }],
     ['no-cache', ok('new', { 'cache-control': 'no-cache' }), '503'],
     ['no-cache for one header', ok('new', { 'cache-control': 'no-cache="x-a, no-store"' }), '200 new'],
+    ['no-cache in both forms', ok('new', { 'cache-control': 'no-cache, no-cache="a"' }), '503'],
+    ['no-store as an option', ok('new'), '503', { cache: 'no-store' }],
+    ['a 401 for another user', status(401), '200 old', { headers: { cookie: 'x' } }],
     ['max-age=0', ok('new', { 'cache-control': 'max-age=0' }), '200 new'],
     ['Vary: *', ok('new', { vary: '*' }), '503'],
     ['Vary on an equal header', ok('new', { vary: 'Accept-Encoding' }), '200 new'],
-    ['Vary on another user', ok('new', { vary: 'Origin, Authorization' }), '503', { headers: { authorization: 'x' } }],
+    [
+      'Vary on another user',
+      ok('new', { vary: 'Origin, Authorization' }),
+      '200 old',
+      { headers: { authorization: 'x' } },
+    ],
   ])('after %s, answers an outage as HTTP allows', async (_, reply, expected, init) => {
     const { ask, askInOutage } = setUp();
     await ask(ok('old'));
@@ -240,4 +252,54 @@ describe('staleCache', () => {
     expect(call).toMatchObject(expected);
     expect([signals[1]?.aborted, shop.counters().timeouts]).toEqual([true, 1]);
   });
+});
+
+describe('two users', () => {
+  const [ann, bob] = ['ann', 'bob'].map((authorization) => ({ headers: { authorization } }));
+  const PUBLIC = { 'cache-control': 'public' };
+
+  test.each([
+    ['a public response', () => ok('ann', PUBLIC), '200 ann'],
+    ['no public response with a cookie', () => ok('ann', { ...PUBLIC, 'set-cookie': 'a=1' }), '503'],
+    [
+      'no public target of a redirect',
+      () => Object.defineProperty(ok('ann', PUBLIC), 'redirected', { value: true }),
+      '503',
+    ],
+    ['no failure', () => status(429), '503'],
+  ])('share %s', async (_, reply, expected) => {
+    const caching = setUp();
+    await caching.ask(reply(), ann);
+    const merging = setUp(coalesce);
+    const [, merged] = await Promise.all([merging.ask(reply(), ann), merging.askInOutage(bob)]);
+    expect([await caching.askInOutage(bob), merged]).toEqual([expected, expected]);
+  });
+
+  test('each keep their own stale response, and stop waiting for each other', async () => {
+    const { ask, askInOutage } = setUp(staleCache, coalesce);
+    await Promise.all([ask(ok('ann'), ann), ask(ok('bob'), bob)]);
+    expect(await askInOutage(ann)).toBe('200 ann');
+    void ask(new Deferred<Response>().promise, ann);
+    expect(await askInOutage(bob)).toBe('200 bob');
+  });
+
+  test('count as one with ignoreCredentials', async () => {
+    const replies = [status(503), ok('old')];
+    const shop = service('shop', {
+      fetch: async () => replies.pop(),
+      retry: null,
+      perCall: [coalesce()],
+      ignoreCredentials: true,
+    });
+    const responses = await Promise.all([ann, bob].map((user) => shop.fetch('http://shop/', { key: 'a', ...user })));
+    expect(responses.map((response) => response.status)).toEqual([200, 200]);
+  });
+});
+
+test('a stale response is marked, and lacks the fields that no-cache names', async () => {
+  const { clock, shop, ask } = setUp();
+  await ask(ok('old', { age: '2', 'cache-control': 'no-cache="set-cookie"', 'set-cookie': 'a=1' }));
+  await clock.advance('5s');
+  const { headers, degraded } = await shop.fetch('http://shop/', { key: 'a', reply: status(503) });
+  expect([headers.get('age'), headers.get('set-cookie'), degraded]).toEqual(['7', null, 'stale']);
 });

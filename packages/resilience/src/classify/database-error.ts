@@ -1,5 +1,5 @@
 /** Classifies the error codes of common databases: who is at fault, and whether the statement was executed. */
-import type { OutcomeClass } from './classify.ts';
+import type { OutcomeClass } from './outcome-class.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 

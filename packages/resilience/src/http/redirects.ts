@@ -4,9 +4,9 @@
  * diagnostics channels for undici and `node:http` do. The channels do not identify the caller, so after one redirect,
  * every attempt in flight counts as possibly executed.
  */
-import { type Context, lastAttemptSerial } from '../pipeline/context.ts';
-import type { Outcome } from './outcome.ts';
-import { isSafeMethod } from './service-error.ts';
+import { lastAttemptSerial } from '../base/attempt-serial.ts';
+import type { Outcome } from '../base/outcome.ts';
+import { isSafeMethod } from './client-errors.ts';
 
 interface Exchange {
   readonly request: { readonly method: string };
@@ -45,7 +45,7 @@ function onResponse({ request, response }: Exchange): void {
  * Whether an unsafe request (such as a POST) may have been redirected during this attempt. If so, the first server may
  * have executed it.
  */
-export function mayHaveBeenRedirected(attempt: Context, outcome: Outcome<unknown>): boolean {
+export function mayHaveBeenRedirected(attempt: { readonly serial: number }, outcome: Outcome<unknown>): boolean {
   if (channels !== null) return redirectedAtSerial >= attempt.serial;
   const response = outcome.ok ? outcome.value : (outcome.error as { readonly response?: unknown } | null)?.response;
   return (response as { readonly redirected?: unknown } | null | undefined)?.redirected === true;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { ResilienceError } from '../base/outcome.ts';
 import { httpError, refusedError, resetError } from '../testing/support.test-support.ts';
 import { classify, isTargetFailure } from './classify.ts';
-import { ResilienceError } from './outcome.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 

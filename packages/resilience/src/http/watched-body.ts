@@ -2,13 +2,17 @@
  * Observes how the body of a `Response` ends, which happens after the call that returned it. The response is
  * instrumented in place: a replacement would lose its identity, its `url` and its immutable headers.
  */
+
+import { Listeners } from '../base/listeners.ts';
+import type { Failure } from '../base/outcome.ts';
 import type { Platform, TimerHandle } from '../runtime/runtime.ts';
-import { Listeners } from './listeners.ts';
-import type { Failure } from './outcome.ts';
 import { getOriginalBody, isResponse, isUnreadResponse } from './response.ts';
 
 /** A body that nobody has begun to read by this time counts as a success. */
 const UNREAD_AFTER_MS = 100;
+
+/** A body that is still open after this time is a stream or a download, and nothing waits for its end. */
+export const STREAM_AFTER_MS = 1_000;
 
 /** Bounds the cost of a response that many calls return, as a test's mock may be. */
 const MAX_LISTENERS = 100;
@@ -39,8 +43,6 @@ export function watchBody(value: unknown, platform: Platform): WatchedBody | nul
 
 /** The state of one body. It does not reference the response, which must remain collectable. */
 export class WatchedBody {
-  /** Whether a policy's timer will abort the body. */
-  hasTimeLimit = false;
   /** The attempts whose cancellation aborts the body. */
   readonly attempts = new Set<{ readonly isCancelled: boolean }>();
   #isReadLate = false;
@@ -144,7 +146,7 @@ async function readAll(read: () => unknown, body: WatchedBody): Promise<unknown>
 }
 
 /** The subset of the Streams Standard that is used here. */
-interface WebStream {
+export interface WebStream {
   getReader(options?: { readonly mode: 'byob' }): StreamReader;
   cancel(reason: unknown): Promise<void>;
 }
@@ -155,13 +157,13 @@ interface StreamReader {
   releaseLock(): void;
 }
 
-interface StreamController {
+export interface StreamController {
   readonly byobRequest?: { respond(bytesWritten: number): void } | null;
   enqueue(chunk: unknown): void;
   close(): void;
 }
 
-function isWebStream(value: unknown): value is WebStream {
+export function isWebStream(value: unknown): value is WebStream {
   return typeof (value as Partial<WebStream> | null)?.getReader === 'function';
 }
 

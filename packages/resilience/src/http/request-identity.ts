@@ -1,19 +1,48 @@
 /** Decides which requests with the same key may share a response, through `coalesce` or `staleCache`. */
-import { isSafeMethod } from '../base/service-error.ts';
-import type { RequestIdentity } from '../pipeline/call.ts';
+
+import { asFields } from '../base/fields.ts';
+import { isSafeMethod } from './client-errors.ts';
 import type { FetchArguments } from './fetch-arguments.ts';
+import { parseCacheControl } from './headers.ts';
+
+/** What `coalesce` and `staleCache` must know about an HTTP request, beyond its key. */
+export interface RequestIdentity {
+  /** Stands for the method and the body; empty for GET. Null if the request must get a response of its own. */
+  readonly variant: string | null;
+  /** Stands for the user; empty without credentials. */
+  readonly credentials: string;
+  readonly forbidsStoring: boolean;
+  readonly mayChangeResource: boolean;
+  /** `name` is in lower case. */
+  getHeader(name: string): string | undefined;
+}
 
 /** `cacheable` is the caller's option, if given. */
-export function identifyRequest(request: FetchArguments, cacheable: boolean | undefined): RequestIdentity {
+export function identifyRequest(
+  request: FetchArguments,
+  cacheable: boolean | undefined,
+  ignoresCredentials: boolean,
+): RequestIdentity {
   const method = request.method.toUpperCase();
-  const { body, headers } = request.init as { readonly body?: unknown; readonly headers?: unknown };
+  const { body, headers, cache = asFields(request.original)['cache'] } = asFields(request.init);
   const isQuery = cacheable === true || isSafeMethod(method);
   const content = isQuery && cacheable !== false && request.isReplayable ? serializeBody(body) : null;
   return {
     variant: content === null ? null : method === 'GET' ? '' : `${method} ${content}`,
+    credentials: ignoresCredentials ? '' : describeCredentials(request),
+    forbidsStoring: cache === 'no-store' || parseCacheControl(findHeader(headers, 'cache-control')).has('no-store'),
     mayChangeResource: !isQuery,
     getHeader: (name) => findHeader(headers, name),
   };
+}
+
+function describeCredentials({ init, input }: FetchArguments): string {
+  const { headers } = asFields(init);
+  const { url = input } = asFields(input);
+  // Some clients turn the user and password of a URL into an Authorization header.
+  const userInfo = /^\w+:\/\/([^/?#]*)@/.exec(String(url))?.[1];
+  const parts = [findHeader(headers, 'authorization'), findHeader(headers, 'cookie'), userInfo];
+  return parts.every((part) => part === undefined) ? '' : JSON.stringify(parts);
 }
 
 /** Returns null for a body that cannot be compared without reading it, such as a `Blob` or `FormData`. */

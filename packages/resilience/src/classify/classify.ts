@@ -1,61 +1,12 @@
 /** Classifies errors and responses: was the work executed, can a retry help, and is the target at fault? */
-import type { BodyFailure } from '../pipeline/body-verdict.ts';
-import type { Call } from '../pipeline/call.ts';
+
+import { checkOutcome } from '../base/options.ts';
+import { isResilienceError, type Outcome, type OutcomePredicate, type ResilienceCode } from '../base/outcome.ts';
+import { getErrorStatus, getHttpStatus } from '../http/client-errors.ts';
 import { classifyConnectionError, isBadJson, isInvalidRequest, mentionsLostConnection } from './connection-error.ts';
 import { classifyDatabaseError } from './database-error.ts';
-import { checkOutcome } from './options.ts';
-import { isResilienceError, type Outcome, type OutcomePredicate, type ResilienceCode } from './outcome.ts';
-import { classifyServiceError, getErrorStatus, getHttpStatus } from './service-error.ts';
-
-interface ClassTraits {
-  /** Whether `retry` retries outcomes of this class by default. */
-  readonly isRetryable: boolean;
-  /** Whether the work may have been executed. If so, only idempotent work is retried. */
-  readonly isAmbiguous: boolean;
-  /** What the outcome says about the target's health. */
-  readonly targetHealth: 'healthy' | 'failing' | 'noEvidence';
-}
-
-const createTraits = (
-  isRetryable: boolean,
-  isAmbiguous: boolean,
-  targetHealth: ClassTraits['targetHealth'],
-): ClassTraits => ({
-  isRetryable,
-  isAmbiguous,
-  targetHealth,
-});
-
-/** The classes of outcomes. All policies base their decisions on this table. */
-const TRAITS = {
-  success: createTraits(false, false, 'healthy'),
-  /** The target was unreachable, or rejected the call because it is overloaded. */
-  refused: createTraits(true, false, 'failing'),
-  /** The target is healthy, but rate-limits this caller. */
-  limited: createTraits(true, false, 'healthy'),
-  /** A local policy rejected the call before it reached the target. */
-  rejectedLocally: createTraits(true, false, 'noEvidence'),
-  /** The call lost a race, such as a transaction conflict. */
-  conflict: createTraits(true, false, 'healthy'),
-  /**
-   * A 503 response. With Retry-After it counts as `refused`. Without that header, it may come from a proxy that lost
-   * the connection after the work was done.
-   */
-  unavailable: createTraits(true, true, 'failing'),
-  /** The response was lost, late or unreadable. */
-  unknown: createTraits(true, true, 'failing'),
-  /** The target reported a server error that a retry rarely fixes. */
-  serverError: createTraits(true, true, 'failing'),
-  unclassified: createTraits(true, false, 'failing'),
-  /** The caller's mistake. */
-  client: createTraits(false, false, 'healthy'),
-  bug: createTraits(false, false, 'noEvidence'),
-  aborted: createTraits(false, false, 'noEvidence'),
-  /** A policy's error that must not be retried. */
-  nonRetryable: createTraits(false, false, 'noEvidence'),
-} satisfies Readonly<Record<string, ClassTraits>>;
-
-export type OutcomeClass = keyof typeof TRAITS;
+import { type ClassTraits, type OutcomeClass, TRAITS } from './outcome-class.ts';
+import { classifyServiceError } from './service-error.ts';
 
 /** The maximum number of nested causes to inspect. It is well above what any library produces. */
 const MAX_CAUSES = 30;
@@ -189,32 +140,13 @@ export type Verdict = 'success' | 'failure' | 'ignored';
 
 const VERDICTS = { healthy: 'success', failing: 'failure', noEvidence: 'ignored' } as const;
 
-/**
- * Returns the verdict for the pipeline stage at `depth`. `isFailure` decides which outcomes are failures. By default,
- * an error is a failure if `isTargetFailure` returns true.
- */
-export function getVerdict(call: Call, depth: number, isFailure: OutcomePredicate | undefined): Verdict {
-  if (!call.ok && call.isCancelledFromOutside(depth)) {
-    // An outer cancellation counts against the target only if it is a timeout that fired after the work had started.
-    return isTimeout(call.error) && call.hasStarted ? 'failure' : 'ignored';
-  }
-  return judgeOutcome(call.outcome(), isFailure);
-}
-
-/** Like `getVerdict`, for the end of a response body. */
-export function getBodyVerdict(failure: BodyFailure | null, isFailure: OutcomePredicate | undefined): Verdict {
-  if (failure === null) return 'success';
-  if (failure.isCancelled) return isTimeout(failure.error) ? 'failure' : 'ignored';
-  return judgeOutcome({ ok: false, error: failure.error }, isFailure);
-}
-
 /** Whether the reason for an abort is a time limit: that of a policy, of a call, or of `AbortSignal.timeout`. */
 export function isTimeout(reason: unknown): boolean {
   if (isResilienceError(reason)) return reason.code === 'TIMEOUT';
   return (reason as { readonly name?: unknown } | null | undefined)?.name === 'TimeoutError';
 }
 
-function judgeOutcome(outcome: Outcome<unknown>, isFailure: OutcomePredicate | undefined): Verdict {
+export function judgeOutcome(outcome: Outcome<unknown>, isFailure: OutcomePredicate | undefined): Verdict {
   if (isFailure?.(outcome)) return 'failure';
   if (outcome.ok) return 'success';
   if (isFailure !== undefined) return isTargetResponse(outcome.error) ? 'success' : 'ignored';

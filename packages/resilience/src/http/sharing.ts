@@ -1,0 +1,73 @@
+/** Decides whether the outcome of one request may answer another, and gives each caller its own copy. */
+import type { Outcome } from '../base/outcome.ts';
+import type { Platform } from '../runtime/runtime.ts';
+import { getHeader, parseCacheControl } from './headers.ts';
+import type { RequestIdentity } from './request-identity.ts';
+import { FailedResponse, getProperty, isUnreadResponse } from './response.ts';
+import { SharedResponse } from './shared-response.ts';
+import { STREAM_AFTER_MS } from './watched-body.ts';
+
+/** Tests whether a request may get a certain response. */
+export type Audience = (request: RequestIdentity | undefined) => boolean;
+
+/** Whether all users may get the response. A redirect may have chosen it for one user, and a cookie is one user's. */
+export function isPublic(response: unknown): boolean {
+  const headers = getProperty(response, 'headers');
+  const directives = parseCacheControl(getHeader(headers, 'cache-control'));
+  const isPersonal = getProperty(response, 'redirected') === true || getHeader(headers, 'set-cookie') !== undefined;
+  return directives.has('public') && !directives.has('private') && !isPersonal;
+}
+
+/** Matches the credentials, and the headers that the response's `Vary` names (RFC 9111, 4.1). */
+export function findAudience(outcome: Outcome<unknown>, original: RequestIdentity | undefined): Audience {
+  const response = outcome.ok ? outcome.value : getProperty(outcome.error, 'response');
+  const names =
+    getHeader(getProperty(response, 'headers'), 'vary')
+      ?.toLowerCase()
+      .match(/[^\s,]+/g) ?? [];
+  const isForAll = isPublic(response);
+  return (request) =>
+    (isForAll || (request?.credentials ?? '') === (original?.credentials ?? '')) &&
+    names.every((name) => name !== '*' && request?.getHeader(name) === original?.getHeader(name));
+}
+
+/** Request headers that can turn a response into a 206, 304 or 412, which is of no use to other callers. */
+const CONDITION_HEADERS = [
+  'range',
+  'if-range',
+  'if-match',
+  'if-none-match',
+  'if-modified-since',
+  'if-unmodified-since',
+];
+
+/** Requests with one key share a flight only if this is equal too. */
+export function distinguish(request: RequestIdentity | undefined): string {
+  if (request === undefined) return '';
+  const parts = [request.variant ?? '', ...CONDITION_HEADERS.map((name) => request.getHeader(name) ?? '')];
+  return parts.every((part) => part === '') ? '' : JSON.stringify(parts);
+}
+
+/**
+ * Returns a function that gives each caller the outcome, with its own copy of a response. Unless the body is a stream,
+ * it is awaited, so that one that breaks off fails the call.
+ */
+export async function shareOutcome(
+  outcome: Outcome<unknown>,
+  platform: Platform,
+): Promise<(signal: AbortSignal) => Outcome<unknown>> {
+  const failure = !outcome.ok && outcome.error instanceof FailedResponse ? outcome.error : null;
+  const response = outcome.ok ? outcome.value : failure?.response;
+  if (!isUnreadResponse(response)) return () => outcome;
+  const shared = new SharedResponse(response);
+  const timer = platform.schedule(STREAM_AFTER_MS, () => shared.stopBuffering());
+  try {
+    await shared.buffer();
+    if (failure === null) return (signal) => ({ ...outcome, value: shared.copy(signal) });
+    return (signal) => ({ ok: false, error: failure.withResponse(shared.copy(signal)) });
+  } catch (error) {
+    return () => ({ ok: false, error });
+  } finally {
+    timer.cancel();
+  }
+}

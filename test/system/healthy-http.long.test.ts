@@ -1,0 +1,144 @@
+/** With a healthy server, the caller of each recommended combination of policies gets what the bare client gets. */
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { balancer } from '@polder/client/balancer';
+import {
+  adaptiveLimit,
+  breaker,
+  bulkhead,
+  coalesce,
+  fallback,
+  hedge,
+  isTransient,
+  pipeline,
+  rateLimit,
+  retry,
+  service,
+  staleCache,
+  throttle,
+  timeout,
+} from '@polder/resilience';
+import axios from 'axios';
+import nodeFetch from 'node-fetch';
+import { describe, expect, test, vi } from 'vitest';
+
+const LARGE = Buffer.alloc(5_000_000, 'polder');
+const REPLIES = {
+  empty: (response) => response.writeHead(204).end(),
+  small: (response) => response.end('small'),
+  large: (response) => response.end(LARGE),
+  slow: (response) => response.write('a', () => setTimeout(() => response.end('b'), 1_200)),
+  endless: (response) => response.write('a'),
+  cyrillic: (response) => response.writeHead(200, Buffer.from('Хорошо').toString('latin1')).end('small'),
+  missing: (response) => response.writeHead(404).end('missing'),
+  // It counts as a server error, so it comes last.
+  unusual: (response) => response.writeHead(999, 'Denied').end('denied'),
+};
+
+const CLIENTS = {
+  fetch,
+  'node-fetch': nodeFetch,
+  axios: (url, { signal } = {}) => {
+    const responseType = String(url).endsWith('endless') ? 'stream' : 'arraybuffer';
+    return axios.get(String(url), { signal, responseType, proxy: false, validateStatus: null });
+  },
+};
+
+const on = isTransient;
+const inService = (options) => (send) => service('api', { timeout: '5m', fetch: send, ...options() }).fetch;
+const inPipeline = (policies) => (send) => {
+  const api = pipeline('api', ...policies());
+  return (url, init) => api.run(({ signal }) => send(url, { signal }), init);
+};
+const COMBINATIONS = {
+  'a service': inService(() => ({})),
+  'a service with a breaker': inService(() => ({ retry: null, perAttempt: [breaker({ consecutiveFailures: 5 })] })),
+  'a service with a cache': inService(() => ({ perCall: [staleCache()] })),
+  'a service that shares calls': inService(() => ({ perCall: [staleCache(), coalesce()] })),
+  'a service over a balancer': (send, origin) =>
+    inService(() => ({ retry: null }))(balancer([origin], { fetch: send }).fetch),
+  'timeout, retry and breaker': inPipeline(() => [
+    timeout('5m'),
+    retry({ idempotent: true, on }),
+    breaker({ failureRate: 0.5, on }),
+  ]),
+  limits: inPipeline(() => [
+    rateLimit({ permits: 1_000 }),
+    retry({ idempotent: true }),
+    throttle({ on }),
+    bulkhead({ limit: 50, queue: 100 }),
+    adaptiveLimit({ min: 2, max: 50 }),
+  ]),
+  'a pipeline that shares calls': inPipeline(() => [
+    fallback(() => 'none'),
+    staleCache(),
+    coalesce(),
+    hedge({ after: '50ms', idempotent: true }),
+  ]),
+};
+
+async function startServer(onTestFinished) {
+  const state = { origin: '', failsNext: false, openCount: 0 };
+  const server = createServer(({ url }, response) => {
+    state.openCount++;
+    response.on('close', () => state.openCount--);
+    if (state.failsNext) response.writeHead(503).end();
+    else REPLIES[url.slice(1)](response);
+    state.failsNext = false;
+  });
+  server.keepAliveTimeout = 0;
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+  state.origin = `http://127.0.0.1:${server.address().port}`;
+  return state;
+}
+
+/** Reads the whole body, or the first chunk of an endless one. */
+async function observe(response, reply) {
+  const { status, statusText, ok, url } = response;
+  const data = 'body' in response ? undefined : response.data;
+  const hash = createHash('sha1');
+  if (reply !== 'endless') hash.update(data ?? Buffer.from(await response.arrayBuffer()));
+  else {
+    for await (const chunk of data ?? response.body) {
+      hash.update(chunk);
+      break;
+    }
+  }
+  return { reply, status, statusText, ok, url, body: hash.digest('hex') };
+}
+
+describe.each(Object.entries(CLIENTS))('%s', (client, send) => {
+  test.concurrent.for(Object.entries(COMBINATIONS))(
+    'gives the same responses through %s',
+    async ([name, wrap], { onTestFinished }) => {
+      const server = await startServer(onTestFinished);
+      const call = wrap(send, server.origin);
+      for (const reply of Object.keys(REPLIES)) {
+        // The manual asks to consume such a stream inside the work.
+        if (client === 'axios' && reply === 'endless' && name.includes('shares')) continue;
+        const ask = async (through) => observe(await through(`${server.origin}/${reply}`, { key: reply }), reply);
+        const [expected, ...first] = await Promise.all([send, call, call].map(ask));
+        expect([...first, await ask(call)]).toEqual([expected, expected, expected]);
+      }
+      await vi.waitFor(() => expect(server.openCount).toBe(0), 60_000);
+    },
+  );
+
+  test.for(Object.entries(COMBINATIONS))(
+    'loses only the 5 percent of its streams that fail, through %s',
+    async ([, wrap], { onTestFinished }) => {
+      const server = await startServer(onTestFinished);
+      const call = wrap(send, server.origin);
+      const statuses = [];
+      for (let count = 1; count <= 120; count++) {
+        server.failsNext = count % 20 === 0;
+        const response = await call(`${server.origin}/endless`, { key: String(count) });
+        response.text?.().catch(() => '');
+        statuses.push(response.status);
+      }
+      expect(statuses.filter((status) => status === 200).length).toBeGreaterThanOrEqual(114);
+    },
+  );
+});
