@@ -57,7 +57,7 @@ export function lock(
       timeout: isSingleAttempt ? 0 : undefined,
     });
     const [file, ...args] = commandLine;
-    return runWhileHeld(session, handle, { name, subject, terminal }, async (holder) => {
+    return runWhileHeld(session, handle, { name, subject }, async (holder) => {
       if (file === undefined) return printAndWait(holder, handle, session.stopSignal, options, terminal);
       // As in etcdctl, ETCD_LOCK_REV is a revision at which this process held the lock. `handle.token` would not work
       // here, because it is the revision at which this process began to wait. That may be lower than the ETCD_LOCK_REV
@@ -97,7 +97,7 @@ export function campaign(
     let outcome: Promise<unknown> | undefined;
     const onElected = async (leadership: LockHandle): Promise<void> => {
       waitSignal.removeEventListener('abort', withdraw);
-      outcome = runWhileHeld(session, leadership, { name, subject, terminal }, (holder) =>
+      outcome = runWhileHeld(session, leadership, { name, subject }, (holder) =>
         printAndWait(holder, leadership, stopSignal, options, terminal),
       );
       // `lead` would campaign again after losing leadership. Withdraw instead, so that the consumer of the output
@@ -139,7 +139,7 @@ export async function observe(
 async function runWhileHeld(
   { store, stopSignal }: Session,
   handle: LockHandle,
-  { name, subject, terminal }: { readonly name: string; readonly subject: string; readonly terminal: Terminal },
+  { name, subject }: { readonly name: string; readonly subject: string },
   work: (holder: Holder) => Promise<number>,
 ): Promise<number> {
   const lossError = (): CommandError => {
@@ -154,10 +154,7 @@ async function runWhileHeld(
     if (handle.signal.aborted) throw lossError();
     return exitCode;
   } finally {
-    const isLost = handle.signal.aborted;
-    await handle.release().catch((error: unknown) => {
-      if (!isLost) terminal.progress(`Could not release ${subject}. ${messageOf(error)}`);
-    });
+    await handle.release();
   }
 }
 

@@ -105,7 +105,7 @@ class ServiceRegistration implements Registration {
     );
   }
 
-  /** Removes the entry. Rejects if no member responds within 2 s, in which case the call can be retried. */
+  /** Removes the entry. If no member responds within 2 s, the removal continues in the background. */
   async close(): Promise<void> {
     findObserver()?.report(`unregisters "${this.#key}"`);
     this.#stopController.abort();
@@ -114,7 +114,7 @@ class ServiceRegistration implements Registration {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.close().catch(() => undefined);
+    await this.close();
   }
 
   /** Rewrites the entry after each `update`, and whenever the entry is changed or deleted, or its lease is lost. */

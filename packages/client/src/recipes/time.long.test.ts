@@ -57,14 +57,14 @@ test('if keep-alives go unanswered, the holder loses a lock before its successor
   expect(clock.monotonicMs()).toBeGreaterThanOrEqual(30 * SECOND);
 });
 
-test('`release()` times out after 2 s without a response, and can be retried; disposing never throws', async () => {
+test('`release()` and disposal wait 2 s for a response, and never throw', async () => {
   const [firstClient, secondClient] = openClients(2) as [
     ReturnType<typeof openClients>[0],
     ReturnType<typeof openClients>[0],
   ];
   const lock = await firstClient.store.lock('index', { ttl: '1h' });
   firstClient.process.partition();
-  await expect(lock.release()).rejects.toMatchObject({ code: 'NoAnswer', outcome: 'unknown' });
+  await lock.release();
   await lock[Symbol.asyncDispose]();
   expect(clock.monotonicMs()).toBe(4 * SECOND);
   firstClient.process.heal();

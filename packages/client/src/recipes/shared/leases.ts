@@ -31,16 +31,11 @@ export function grantLease(context: RecipeContext, { signal, ttlMs, keepAlive = 
 }
 
 /**
- * Like `lease.close()`, but keeps retrying in the background after a failure. Otherwise other processes would have to
- * wait for the lease to expire.
+ * Like `lease.close()`, but never rejects, because cleanup must not hide the error of the work. After a failure it
+ * keeps retrying in the background, and at the latest the lease expires.
  */
 export async function closeLease(context: RecipeContext, lease: Lease): Promise<void> {
-  try {
-    await lease.close();
-  } catch (error) {
-    revokeInBackground(context, lease);
-    throw error;
-  }
+  await lease.close().catch(() => revokeInBackground(context, lease));
 }
 
 export function revokeInBackground(context: RecipeContext, lease: Lease): void {

@@ -176,7 +176,7 @@ export class Ownership extends HeldKey implements LockHandle {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.release().catch(() => undefined);
+    await this.release();
   }
 
   /** Detects that another client has deleted the key or revoked the lease. */
