@@ -33,19 +33,21 @@ export class Customers {
     const response = await shop.fetch(`/${item}`).catch(() => Response.error());
     const page = (await response.text()).includes('in stock') ? 'complete' : 'reduced';
     return {
-      orders: (await this.#order(shop, id, item)) ? 'accepted' : 'refused',
+      orders: await this.#order(shop, id, item),
       pages: response.ok ? page : 'failed',
       'front ends': response.headers.get('server') ?? 'none',
     };
   }
 
   /** Retries with exponential backoff. The shop deduplicates retries by order id, so no order is shipped twice. */
-  async #order(shop: Balancer, id: string, item: string): Promise<boolean> {
+  async #order(shop: Balancer, id: string, item: string): Promise<'accepted' | 'refused' | 'unknown'> {
     const init = { method: 'POST', body: JSON.stringify({ id, item }), idempotent: true };
     for (let attempt = 1; ; attempt++) {
       const { status } = await shop.fetch('/', init).catch(() => Response.error());
       if (status === 202) this.acceptedOrders.add(id);
-      if (status === 202 || status === 409 || attempt === MAX_ATTEMPTS) return status === 202;
+      if (status === 202 || status === 409) return status === 202 ? 'accepted' : 'refused';
+      // Any attempt without a clear answer may have taken a book. Only a later retry with the same id can tell.
+      if (attempt === MAX_ATTEMPTS) return 'unknown';
       await sleep(100 * 2 ** attempt);
     }
   }

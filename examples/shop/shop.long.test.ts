@@ -31,9 +31,9 @@ it('shows reduced pages while the stock services are down', () => {
   expect(readCounts('Both stock services', 'pages'), output).toEqual({ reduced: expect.any(Number) });
 });
 
-it('shows pages on the smaller side of a partition, and refuses orders there', () => {
+it('shows pages on the smaller side of a partition, and confirms no order there', () => {
   expect(readCounts('On the smaller side', 'pages'), output).toEqual({ reduced: expect.any(Number) });
-  expect(readCounts('On the smaller side', 'orders'), output).toEqual({ refused: expect.any(Number) });
+  expect(readCounts('On the smaller side', 'orders'), output).toEqual({ unknown: expect.any(Number) });
 });
 
 it('traces an order from the front end through the queue to the worker and a member', () => {
