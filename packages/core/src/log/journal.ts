@@ -125,8 +125,14 @@ export class Journal extends SerializableState {
     return this.#log.isSuspect;
   }
 
-  clearSuspectMarker(): void {
-    this.#log.clearSuspectMarker();
+  /** Sets or clears the marker. Returns false while the disk still lacks a marker that is due. */
+  updateSuspectMarker(isSuspect: boolean): boolean {
+    const log = this.#log;
+    if (!log.isChangingMarker && isSuspect !== log.isSuspect) {
+      if (isSuspect) log.setSuspectMarker();
+      else log.clearSuspectMarker();
+    }
+    return !isSuspect || !log.isChangingMarker;
   }
 
   /** The highest write sequence number whose records are durable. */

@@ -178,6 +178,16 @@ export class Log extends SerializableState {
     return this.#isSuspect;
   }
 
+  /** Whether the marker is being written or removed. Until that ends, it cannot be changed again. */
+  get isChangingMarker(): boolean {
+    return this.#markerQueue.isBusy;
+  }
+
+  /** Marks a log whose loss only its owner could notice. */
+  setSuspectMarker(): void {
+    this.#markerQueue.start(this.#markSuspect());
+  }
+
   clearSuspectMarker(): void {
     assert(this.#state === 'open' && this.#isSuspect, 'only an open, suspect log has a marker to clear');
     this.#isSuspect = false;
@@ -394,7 +404,10 @@ export class Log extends SerializableState {
         : `${segmentName(segment)} ends in an incomplete write, and is truncated at byte ${offset}. That is expected ` +
             'after a crash.',
     );
-    if (!mayBeDamage || this.#options.marksSuspect !== true) return [];
+    return mayBeDamage && this.#options.marksSuspect === true ? this.#markSuspect() : [];
+  }
+
+  #markSuspect(): DiskOperation[] {
     this.#isSuspect = true;
     const file = SUSPECT_MARKER;
     return [{ type: 'append', file, bytes: EMPTY_BYTES }, { type: 'sync', file }, { type: 'syncDirectory' }];

@@ -245,8 +245,8 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
     if (this.#replay !== null) this.#advanceReplay(this.#replay);
     if (this.#replay !== null) return this.world.clock.wakeAt(this.world.clock.monotonicUs());
     this.drain();
-    if (this.journal.isSuspect && !this.#replica.isLogSuspect) this.journal.clearSuspectMarker();
-    if (!this.journal.busy) {
+    // New records would hide where the log had ended, so the marker comes first.
+    if (this.journal.updateSuspectMarker(this.#replica.isLogSuspect) && !this.journal.busy) {
       this.#advanceCheckpoint();
       this.journal.write();
     }

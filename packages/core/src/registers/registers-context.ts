@@ -467,6 +467,11 @@ export class RegistersContext extends SerializableState {
     );
   }
 
+  /** Whether the log had ended before this tag when the member started. */
+  didLogEndBefore({ time }: Tag): boolean {
+    return this.#loggedTimeMs < time.physicalMs;
+  }
+
   /** Lets this member continue after the dots that its peers report, as long as it has used no new one. */
   expectLostDots(): void {
     this.#expectsLostDots = true;

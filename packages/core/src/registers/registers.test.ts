@@ -469,6 +469,8 @@ describe('disks and data directories', () => {
     cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'strong'), SECOND);
     const logLength = cluster.member(3).log.length;
     cluster.runAndGetOutcome(cluster.write(1, 'x', null, 'strong'), 30 * SECOND);
+    // Otherwise the member would find its log suspect, and repair it.
+    cluster.settings = { ...cluster.settings, trustLog: true };
     expect(cluster.ids.map((id) => cluster.replica(id).status().records)).toEqual([0, 0, 0]);
     cluster.crash(3);
     cluster.member(3).log.length = logLength;

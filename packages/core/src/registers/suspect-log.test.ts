@@ -1,3 +1,4 @@
+import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import { compareTags } from './version.ts';
@@ -124,4 +125,27 @@ it('a write is ordered after a lost one that the comparison has fetched, even if
   while (cluster.replica(2).status().isLogSuspect) cluster.run(10 * MS);
   expect(tagOf(cluster.read(2, 'k', 'eventual'))).toEqual(lostTag);
   expect(compareTags(tagOf(cluster.write(2, 'y', 'new', 'eventual')), lostTag)).toBeGreaterThan(0);
+});
+
+it('a log that silently ends before a collected tombstone becomes suspect, and a whole log never does', () => {
+  const write = fc.tuple(fc.constantFrom(1, 3), fc.constantFrom('a', 'b', 'k'), fc.constantFrom('new', null));
+  const property = fc.property(fc.array(write, { maxLength: 4 }), fc.boolean(), (writes, isCut) => {
+    const { cluster, read } = startCluster();
+    const model = new Map();
+    const { length } = cluster.member(2).log;
+    for (const [id, key, value] of writes) {
+      cluster.runAndGetOutcome(cluster.write(id, key, value, 'strong'), 10 * SECOND);
+      model.set(key, value ?? 'absent');
+    }
+    cluster.crash(2);
+    if (isCut) cluster.member(2).log.length = length;
+    cluster.crash(3);
+    cluster.start(2);
+    cluster.run(SECOND);
+    expect(cluster.replica(2).isLogSuspect).toBe(isCut && cluster.replica(1).status().collected > 0);
+    cluster.start(3);
+    cluster.run(3 * SECOND);
+    expect([...model.keys()].map((key) => read(2, key))).toEqual([...model.values()]);
+  });
+  fc.assert(property, { numRuns: 20 });
 });

@@ -17,7 +17,7 @@ import {
 import type { KeyPage, RegisterMessage } from './message.ts';
 import { readPage } from './range.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
-import { coversVersion, VECTOR_CLOCK, type Version } from './version.ts';
+import { coversVersion, type Tag, VECTOR_CLOCK, type Version } from './version.ts';
 
 /** The `operation` of the comparison's `list` messages. No client request has this number. */
 export const COMPARISON_OPERATION = 1;
@@ -50,6 +50,7 @@ export class SuspectLog extends SerializableState {
   readonly #onDurable: OnDurable;
   #comparisons = new Map<number, Comparison>();
   #nextRetryUs = 0;
+  #hasCheckedEnd = false;
 
   constructor(context: RegistersContext, onDurable: OnDurable) {
     super();
@@ -57,12 +58,24 @@ export class SuspectLog extends SerializableState {
     this.#onDurable = onDurable;
   }
 
-  /** Called at the start, if the log is suspect. A member without peers has nobody to ask. */
+  /** Called once the log is known to be suspect. A member without peers has nobody to ask. */
   begin(isTrusted: boolean): void {
     const { store, peers } = this.#context;
     this.#context.expectLostDots();
     store.isSuspect = !isTrusted && peers.length > 0;
     if (store.isSuspect) this.#context.warn(SUSPECT_WARNING);
+  }
+
+  /**
+   * Called with the highest tombstone that a peer has collected. Every member had it before, so a log that ends before
+   * it has lost its tail. Only the first report counts, because later tombstones may have come since the start.
+   */
+  checkEnd(collected: Tag | null, isTrusted: boolean): void {
+    const { store } = this.#context;
+    if (this.#hasCheckedEnd) return;
+    this.#hasCheckedEnd = true;
+    if (collected !== null && store.hasEverJoined && !store.isSuspect && this.#context.didLogEndBefore(collected))
+      this.begin(isTrusted);
   }
 
   /** Must be called when a member or a data directory has changed. */
@@ -145,5 +158,6 @@ export class SuspectLog extends SerializableState {
   serializeFields(field: FieldSerializer): void {
     this.#comparisons = field(map(varint, COMPARISON), this.#comparisons);
     this.#nextRetryUs = field(varint, this.#nextRetryUs);
+    this.#hasCheckedEnd = field(bool, this.#hasCheckedEnd);
   }
 }
