@@ -30,6 +30,7 @@ import { benchQueueSoak, formatQueueSoakTable } from './queue/queue-soak.ts';
 import { runRegistersBenchmarks } from './registers/all.ts';
 import { benchResilience, formatResilience } from './resilience/resilience.ts';
 import { combineRuns } from './runs.ts';
+import { benchSessions, formatSessions } from './sessions.ts';
 import { benchSimulator, formatSimulator } from './simulator.ts';
 import { formatSizeTable } from './size/report.ts';
 import { benchSize } from './size/size.ts';
@@ -77,6 +78,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   ['clocks', { isDefault: true, run: (print, quick) => printReport(benchClocks(quick), formatClocks, print) }],
   ['resilience', { isDefault: false, run: createRunner(benchResilience, formatResilience) }],
   ['balancer', { isDefault: false, run: createRunner(benchBalancer, formatBalancer) }],
+  ['sessions', { isDefault: false, run: createRunner(benchSessions, formatSessions) }],
   ['queue', { isDefault: false, run: createRunner(benchQueue, formatQueueTables) }],
   ['queue-soak', { isDefault: false, run: createRunner(benchQueueSoak, formatQueueSoakTable) }],
   ['queue-count', { isDefault: false, run: createRunner(benchQueueCount, formatQueueCountTable) }],

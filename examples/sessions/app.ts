@@ -1,6 +1,6 @@
 /** A shop whose sessions and carts live in the registers. The members need a `siblings` bucket for `carts/`. */
 import type { RegisterEntry, Registers } from '@polder/client';
-import { RegisterStore } from '@polder/client/express-session';
+import { RegisterStore, saveFirst } from '@polder/client/express-session';
 import express, { type Express } from 'express';
 import session from 'express-session';
 
@@ -32,6 +32,7 @@ function withItem(cart: Cart, item: string, isWanted: boolean): string {
 export function createShop(registers: Registers, secret: string): Express {
   const app = express();
   app.use(session({ store: new RegisterStore(registers), secret, resave: false, saveUninitialized: false }));
+  app.use(saveFirst);
   // A real shop checks a password here.
   app.post('/login/:user', (request, response, next) => {
     // A new ID, so that a cookie from before the login is worthless.

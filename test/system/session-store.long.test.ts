@@ -1,7 +1,7 @@
 /** The store for express-session on one member. The clock of the test is that of both the member and the web process. */
 import { once } from 'node:events';
 import { ClientError } from '@polder/client';
-import { RegisterStore } from '@polder/client/express-session';
+import { RegisterStore, saveFirst } from '@polder/client/express-session';
 import { startCluster } from '@polder/server';
 import express from 'express';
 import session from 'express-session';
@@ -107,17 +107,26 @@ test('all, length and clear see only the live sessions of their own store, whate
   await Promise.all([store.set('brief', create('brief', 1)), other.set('root', create('root')), store.destroy('gone')]);
   pass(1);
   expect((await store.all()).map(({ id, user }) => [id, user]).sort()).toEqual(ids.map((id) => [id, id]).sort());
-  expect(await store.length()).toBe(ids.length);
+  expect([await store.length(), (await store.ids()).sort()]).toEqual([ids.length, ids.toSorted()]);
   await store.clear();
   for (const id of ['a', 'brief', 'gone']) await store.set(id, create('again'));
   expect([await store.length(), await other.length()]).toEqual([0, 1]);
 });
 
 /** Starts an Express application, and logs in. `visit` sends a request with the cookie of that login. */
-async function logIn(store) {
+async function logIn(store, ...middleware) {
   const [started, mayEnd] = [Promise.withResolvers(), Promise.withResolvers()];
   const app = express();
-  app.use(session({ store, secret: 's', resave: false, saveUninitialized: false }));
+  app.use(
+    session({ store, secret: 's', resave: false, saveUninitialized: false, cookie: { maxAge: 30 * MINUTE } }),
+    ...middleware,
+  );
+  app.get('/buy', (request, response) => Object.assign(request.session, { cart: 1 }).save(() => response.end()));
+  app.get('/rename', (request, response, next) => {
+    request.session.user = 'bob';
+    response.redirect('/user');
+    if (request.query.goesOn) next();
+  });
   app.get('/login', (request, response) => response.end((request.session.user = 'ann')));
   app.get('/logout', (request, response) => request.session.destroy(() => response.end()));
   app.get('/user', (request, response) => response.end(request.session.user));
@@ -126,6 +135,7 @@ async function logIn(store) {
     await mayEnd.promise;
     response.end((request.session.page = 'report'));
   });
+  app.use((error, _request, response, _next) => response.send(`${response.statusCode} ${error.code}`));
   const server = app.listen(0, '127.0.0.1');
   onTestFinished(() => void server.close());
   await once(server, 'listening');
@@ -210,4 +220,66 @@ test('wrong arguments are rejected, and a failure reaches the callback', async (
     (resolve) => void new RegisterStore(registers).set('a', { cookie: {}, big: 1n }, resolve),
   );
   expect(error).toBeInstanceOf(TypeError);
+});
+
+test('a call sees the writes that its store was given before', async () => {
+  const store = new RegisterStore(registers);
+  const results = await Promise.all([
+    store.set('a', create('ann')),
+    store.get('a'),
+    store.destroy('a'),
+    store.get('a'),
+  ]);
+  expect([results[1].user, results[3]]).toEqual(['ann', null]);
+});
+
+test("a handler's own save extends the session, and is not repeated", async () => {
+  const store = new RegisterStore(registers);
+  const { visit } = await logIn(store, saveFirst);
+  const set = vi.spyOn(store, 'set');
+  for (const path of ['/user', '/buy', '/buy']) {
+    pass(25);
+    await visit(path);
+  }
+  pass(29);
+  expect([await visit('/user'), set.mock.calls.length]).toEqual(['ann', 2]);
+});
+
+test('with saveFirst, a redirect follows the save, and a failed save is an error', async () => {
+  const store = new RegisterStore(registers);
+  const { visit } = await logIn(store, saveFirst);
+  const otherProcess = new RegisterStore(registers);
+  const set = vi.spyOn(store, 'set').mockImplementation((...args) => otherProcess.set(...args));
+  set.mockImplementationOnce((_id, _session, callback) => callback({ code: 'NoSpace' }));
+  expect([await visit('/rename'), await visit('/rename?goesOn=1')]).toEqual(['500 NoSpace', 'bob']);
+});
+
+test('most touches write nothing, and a session still lasts as long as its cookie', async () => {
+  const write = vi.fn((send) => send());
+  const store = new RegisterStore(intercept(...Array(100).fill(write)));
+  await store.set('a', create('ann'));
+  for (let i = 0; i < 20; i++) {
+    pass(0.05);
+    await store.touch('a', await store.get('a'));
+  }
+  pass(9.999);
+  expect([write.mock.calls.length, await store.length()]).toEqual([3, 1]);
+  pass(0.51);
+  expect(await store.length()).toBe(0);
+});
+
+test('a new use of a destroyed ID fails', async () => {
+  const store = new RegisterStore(registers);
+  await store.destroy('a');
+  await expect(store.set('a', { cookie: { expires: Date.now() + MINUTE } })).rejects.toMatchObject({ code: 'Misused' });
+});
+
+test.each([
+  ['finds the store full', [() => Promise.reject(new ClientError('NoSpace', 'notApplied', 'The store is full.'))]],
+  ['is lost with a lone member', Array(3).fill(async () => ({ isDegraded: true }))],
+])('a logout that %s ends the session, and is made final later', async (_, faults) => {
+  await new RegisterStore(registers).set('a', create('ann'));
+  await new RegisterStore(intercept(...faults)).destroy('a');
+  expect(await new RegisterStore(registers).get('a')).toBeNull();
+  await vi.waitFor(async () => expect(await listKeys()).toEqual(['sess:a/revoked']), 60_000);
 });

@@ -8,7 +8,11 @@ import type { Duration } from '../store/types.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { argumentTypeError, ClientError, misuseError } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';
+import { PendingLogouts } from './pending-logouts.ts';
+import { noteSave } from './save-first.ts';
 import { type Origin, SessionCall, type SessionOperation, type SessionSettings } from './sessions.ts';
+
+export { saveFirst } from './save-first.ts';
 
 export interface RegisterStoreOptions {
   /** The prefix of the store's keys. Default: `sess:`. */
@@ -50,6 +54,11 @@ export class RegisterStore extends expressSession.Store {
   readonly #origins = new WeakMap<object, Origin>();
   /** By the ID of a new session, the ID in its request's cookie, for which `get` has found nothing. */
   readonly #missedIds = new Map<string, string>();
+  /** By the session of a request, the deadline with which its cookie was loaded. */
+  readonly #loadedExpiries = new WeakMap<object, number>();
+  /** By ID, the last save or logout in progress. It resolves with its error, if any. Later calls wait for it. */
+  readonly #pendingWrites = new Map<string, Promise<unknown>>();
+  readonly #pendingLogouts = new PendingLogouts(() => this.#createCall());
   #generate: Generate | undefined;
 
   /**
@@ -92,26 +101,38 @@ export class RegisterStore extends expressSession.Store {
   }
 
   get(id: string, callback?: Callback<SessionData | null>): Promise<SessionData | null> {
-    return this.#run('get', callback, async (call) => {
+    return this.#run('get', id, callback, async (call) => {
       const { save, endsAtMs } = await call.load(id);
-      if (save === null || endsAtMs <= Date.now()) return null;
+      if (save === null || endsAtMs <= Date.now() || this.#pendingLogouts.has(id)) return null;
+      // A touch does not rewrite the cookie, and a later save takes its deadline from it.
+      const { cookie } = save.data as { cookie?: { expires?: unknown } };
+      if (typeof cookie?.expires === 'string' && endsAtMs > save.endsAtMs)
+        cookie.expires = new Date(endsAtMs).toISOString();
       this.#origins.set(save.data, { version: save.version, finalMs: save.finalMs, endsAtMs });
       return save.data as SessionData;
     });
   }
 
-  /** Does nothing if the session was destroyed, or has reached `maxLifetime`. */
+  /** Stores nothing if the session was destroyed, or has reached `maxLifetime`. A new use of such an ID is reported. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
     // The caller may change the session as soon as this method has returned.
-    const snapshot = (async (): Promise<object> => JSON.parse(JSON.stringify(session)))();
+    const snapshot = (async (): Promise<object> => {
+      noteSave(session);
+      return JSON.parse(JSON.stringify(session));
+    })();
     snapshot.catch(() => undefined);
-    return this.#run('set', callback, async (call) =>
-      call.save(id, await snapshot, this.#getTtlMs(session), this.#origins.get(session)),
-    );
+    return this.#run('set', id, callback, async (call) => {
+      const data = await snapshot;
+      const origin = this.#origins.get(session);
+      const saved = this.#pendingLogouts.has(id) ? null : await call.save(id, data, this.#getTtlMs(session), origin);
+      if (saved === null && origin === undefined) reportReuse(session);
+      // A plain object may be a template for many IDs.
+      else if (saved !== null && (origin !== undefined || 'save' in session)) this.#origins.set(session, saved);
+    });
   }
 
   override touch(id: string, session: SessionData, callback?: Callback): Promise<void> {
-    return this.#run('touch', callback, async (call) => {
+    return this.#run('touch', id, callback, async (call) => {
       if (this.#options.disableTouch !== true)
         await call.touch(id, this.#getTtlMs(session), this.#origins.get(session));
     });
@@ -119,21 +140,30 @@ export class RegisterStore extends expressSession.Store {
 
   destroy(id: string, callback?: Callback): Promise<void> {
     const ids = [this.#missedIds.get(id) ?? [], id].flat();
-    return this.#run('destroy', callback, async (call) => {
+    return this.#run('destroy', id, callback, async (call) => {
       await Promise.all(ids.map(async (each) => call.revoke(await call.load(each))));
     });
   }
 
   override all(callback?: Callback<(SessionData & { id: string })[]>): Promise<(SessionData & { id: string })[]> {
-    return this.#run('all', callback, async (call) => {
+    return this.#run('all', null, callback, async (call) => {
       const sessions = [];
       for await (const { id, save } of call.listLive()) sessions.push({ ...(save?.data as SessionData), id });
       return sessions;
     });
   }
 
+  /** Returns the IDs of the sessions that have not ended. */
+  ids(callback?: Callback<string[]>): Promise<string[]> {
+    return this.#run('ids', null, callback, async (call) => {
+      const ids = [];
+      for await (const { id } of call.listLive()) ids.push(id);
+      return ids;
+    });
+  }
+
   override length(callback?: Callback<number>): Promise<number> {
-    return this.#run('length', callback, async (call) => {
+    return this.#run('length', null, callback, async (call) => {
       let count = 0;
       for await (const _ of call.listLive()) count++;
       return count;
@@ -141,22 +171,42 @@ export class RegisterStore extends expressSession.Store {
   }
 
   override clear(callback?: Callback): Promise<void> {
-    return this.#run('clear', callback, (call) => call.revokeAll());
+    return this.#run('clear', null, callback, (call) => call.revokeAll());
   }
 
   override createSession(...[request, data]: Parameters<Store['createSession']>): ReturnType<Store['createSession']> {
     const session = super.createSession(request, data);
     const origin = this.#origins.get(data);
     if (origin !== undefined) this.#origins.set(session, origin);
+    this.#loadedExpiries.set(session, Number(session.cookie.expires));
     return session;
+  }
+
+  /** @internal For `saveFirst`. */
+  findPendingWrite(id: string): Promise<unknown> | undefined {
+    return this.#pendingWrites.get(id);
+  }
+
+  async #createCall(): Promise<SessionCall> {
+    return new SessionCall(await this.#registers, this.#settings);
   }
 
   #run<Value>(
     operation: SessionOperation,
+    id: string | null,
     callback: Callback<Value> | undefined,
     perform: (call: SessionCall) => Promise<Value>,
   ): Promise<Value> {
-    const result = this.#attempt(operation, perform);
+    const earlier = id === null ? Promise.all(this.#pendingWrites.values()) : this.#pendingWrites.get(id);
+    const result = Promise.resolve(earlier).then(() => this.#attempt(operation, perform));
+    if (id !== null && (operation === 'set' || operation === 'destroy')) {
+      const finish = (error?: unknown): unknown => {
+        if (this.#pendingWrites.get(id) === ended) this.#pendingWrites.delete(id);
+        return error;
+      };
+      const ended: Promise<unknown> = result.then(finish, finish);
+      this.#pendingWrites.set(id, ended);
+    }
     // This also handles the rejection if there is no callback, as in `request.session.destroy()`.
     result.then(
       (value) => callback?.(null, value),
@@ -170,13 +220,13 @@ export class RegisterStore extends expressSession.Store {
    * of a register, a whole call can be repeated safely: it reads first, and nothing undoes a revocation.
    */
   async #attempt<Value>(operation: SessionOperation, perform: (call: SessionCall) => Promise<Value>): Promise<Value> {
-    const registers = await this.#registers;
     for (let attempt = 1; ; attempt++) {
-      const call = new SessionCall(registers, this.#settings);
+      const call = await this.#createCall();
       const isLast = attempt === MAX_ATTEMPTS;
       try {
         const value = await perform(call);
         if (call.hasLostMajority && !isLast) continue;
+        for (const id of call.unsafeLogouts) this.#pendingLogouts.add(id);
         if (call.isDegraded) callListenerSafely('onDegraded', () => this.#options.onDegraded?.(operation));
         return value;
       } catch (error) {
@@ -189,7 +239,9 @@ export class RegisterStore extends expressSession.Store {
     const { ttl = DEFAULT_TTL_SECONDS } = this.#options;
     const { maxLifetimeMs } = this.#settings;
     const { expires, originalMaxAge } = session.cookie ?? {};
-    const maxAgeMs = expires ? new Date(expires).getTime() - Date.now() : originalMaxAge;
+    // express-session renews the cookie only with the response, so a handler's own save still has the old deadline.
+    const isRenewalDue = typeof originalMaxAge === 'number' && this.#loadedExpiries.get(session) === Number(expires);
+    const maxAgeMs = expires && !isRenewalDue ? new Date(expires).getTime() - Date.now() : originalMaxAge;
     if (typeof ttl === 'function') return Math.min(secondsToMs(ttl(session), 'The result of ttl', 0), maxLifetimeMs);
     if (typeof maxAgeMs !== 'number' || Number.isNaN(maxAgeMs)) return Math.min(ttl * 1_000, maxLifetimeMs);
     // `expires` may come from a process with a faster clock.
@@ -198,6 +250,14 @@ export class RegisterStore extends expressSession.Store {
       `The cookie's maxAge is ${originalMaxAge ?? maxAgeMs} ms, but every session ends after ${maxLifetimeMs} ms. Raise the option maxLifetime of RegisterStore.`,
     );
   }
+}
+
+/** A session of express-session may come from a slow request, whose save must not fail. Anything else is a new use. */
+function reportReuse({ cookie }: SessionData): void {
+  const message =
+    'Nothing was stored, because this ID was destroyed or has reached maxLifetime, which is final. Use a new ID, or keep entries with fixed keys in another store.';
+  if (cookie?.originalMaxAge === undefined) throw misuseError(message);
+  process.emitWarning(message, { code: 'SessionIdReused' });
 }
 
 function secondsToMs(seconds: unknown, name: string, minSeconds = 0.001): number {

@@ -1,6 +1,7 @@
 /** Reads and writes sessions in the registers. docs/guides/sessions.md has the promises, and layout.ts the keys. */
 import type { RegisterResult, RegisterSession, Registers } from '../store/register-types.ts';
 import type { Duration } from '../store/types.ts';
+import { ClientError } from '../support/error.ts';
 import { groupSessions, type Save, StoredSession, sessionPrefix, type Touch } from './layout.ts';
 
 /** A save is kept for this many times its `ttl`, so that only an occasional touch has to copy it. */
@@ -9,11 +10,12 @@ const RETENTION_FACTOR = 2;
 const MIN_RETENTION_FACTOR = 1.25;
 /** A revocation outlasts the session by this much, which covers clock skew and requests in flight. */
 const REVOCATION_MARGIN_MS = 60_000;
-/** A touch is skipped if it would add less than this share of the `ttl`, and less than this time. */
-const SKIPPED_TOUCH = { share: 0.01, maxMs: 1_000 };
+/** A touch extends a session by this share of its `ttl` more than asked, so that the next ones need no write. */
+const TOUCH_SLACK = { share: 0.05, maxMs: 60_000 };
 const PARALLEL_REVOCATIONS = 32;
+const WRITE_OPTIONS = { level: 'eventual', copies: 'majority', degradeTo: 'eventual' } as const;
 
-export type SessionOperation = 'get' | 'set' | 'touch' | 'destroy' | 'all' | 'length' | 'clear';
+export type SessionOperation = 'get' | 'set' | 'touch' | 'destroy' | 'all' | 'ids' | 'length' | 'clear';
 
 /** What a request knew when it read its session. */
 export type Origin = Pick<Save, 'version' | 'finalMs'> & { readonly endsAtMs: number };
@@ -30,6 +32,8 @@ export class SessionCall {
   isDegraded = false;
   /** Whether a write was degraded after a read that was not. Another member may still have a majority. */
   hasLostMajority = false;
+  /** The sessions whose revocation has reached no majority, or has found no space. */
+  readonly unsafeLogouts: string[] = [];
   readonly #registers: Registers;
   /** Its token orders the call's writes after what the call has read, even at a member with a slower clock. */
   readonly #session: RegisterSession;
@@ -55,27 +59,30 @@ export class SessionCall {
       if (stored.endsAtMs > Date.now()) yield stored;
   }
 
-  async save(id: string, data: object, ttlMs: number, origin: Origin | undefined): Promise<void> {
+  /** Returns null, and writes nothing, if the session was destroyed or has reached its final deadline. */
+  async save(id: string, data: object, ttlMs: number, origin: Origin | undefined): Promise<Origin | null> {
     const { save: previous, isRevoked, keptUntilMs: othersKeptUntilMs, lastVersion } = await this.load(id);
     const nowMs = Date.now();
     const finalMs = Math.min(previous?.finalMs ?? nowMs + this.#settings.maxLifetimeMs, origin?.finalMs ?? Infinity);
-    if (isRevoked || finalMs <= nowMs) return;
+    if (isRevoked || finalMs <= nowMs) return null;
     // The save must outlive the older ones, also a copy that a concurrent touch is writing.
     const keptUntilMs = Math.max(othersKeptUntilMs, retainUntilMs(Math.max(ttlMs, previous?.ttlMs ?? 0), nowMs));
     const version = Math.max(nowMs, lastVersion + 1);
     const save: Save = { version, ttlMs, endsAtMs: nowMs + ttlMs, finalMs, keptUntilMs, data };
     await this.#write(id, 'saved', save, keptUntilMs - nowMs);
+    return { version, finalMs, endsAtMs: save.endsAtMs };
   }
 
   async touch(id: string, requestedTtlMs: number, origin: Origin | undefined): Promise<void> {
-    // Parallel requests of one user would otherwise contend for the same register.
-    const gainMs = Date.now() + requestedTtlMs - (origin?.endsAtMs ?? Number.NEGATIVE_INFINITY);
-    if (gainMs >= 0 && gainMs < Math.min(SKIPPED_TOUCH.share * requestedTtlMs, SKIPPED_TOUCH.maxMs)) return;
+    const slackMs = Math.floor(Math.min(TOUCH_SLACK.share * requestedTtlMs, TOUCH_SLACK.maxMs));
+    const excessMs =
+      origin === undefined ? -1 : origin.endsAtMs - Math.min(Date.now() + requestedTtlMs, origin.finalMs);
+    if (excessMs >= 0 && excessMs <= slackMs) return;
     const { save, endsAtMs } = await this.load(id);
     const nowMs = Date.now();
     if (save === null || endsAtMs <= nowMs) return;
     // A request that has missed a save has an old cookie.
-    const ttlMs = (origin?.version ?? save.version) === save.version ? requestedTtlMs : save.ttlMs;
+    const ttlMs = (origin?.version ?? save.version) === save.version ? requestedTtlMs + slackMs : save.ttlMs;
     let { keptUntilMs } = save;
     if (keptUntilMs < nowMs + MIN_RETENTION_FACTOR * ttlMs) {
       keptUntilMs = retainUntilMs(ttlMs, nowMs);
@@ -88,7 +95,17 @@ export class SessionCall {
   async revoke({ id, save, keys }: StoredSession): Promise<void> {
     // Another process may have a longer `maxLifetime`.
     const lastsMs = Math.max(this.#settings.maxLifetimeMs, (save?.finalMs ?? 0) - Date.now());
-    await this.#write(id, 'revoked', true, lastsMs + REVOCATION_MARGIN_MS);
+    try {
+      await this.#write(id, 'revoked', true, lastsMs + REVOCATION_MARGIN_MS);
+      if (this.isDegraded) this.unsafeLogouts.push(id);
+    } catch (error) {
+      if (!(error instanceof ClientError && error.code === 'NoSpace')) throw error;
+      // A full store still deletes, and rejects the save of a slow request for as long as it stays full.
+      this.unsafeLogouts.push(id);
+      const options = { ...WRITE_OPTIONS, timeout: this.#settings.timeout };
+      for (const key of keys) this.#note(await this.#session.delete(key, options));
+      return;
+    }
     // These only free memory sooner, so a failure does not fail the logout.
     await Promise.allSettled(keys.map((key) => this.#registers.delete(key, { timeout: this.#settings.timeout })));
   }
@@ -110,7 +127,7 @@ export class SessionCall {
 
   async #write(id: string, name: string, value: unknown, ttlMs: number): Promise<void> {
     const { timeout, prefix } = this.#settings;
-    const options = { level: 'eventual', copies: 'majority', degradeTo: 'eventual', timeout } as const;
+    const options = { ...WRITE_OPTIONS, timeout };
     const key = sessionPrefix(prefix, id) + name;
     const result = await this.#session.write(key, JSON.stringify(value), { ...options, ttl: Math.max(1, ttlMs) });
     this.hasLostMajority ||= result.isDegraded && !this.isDegraded;

@@ -1,0 +1,43 @@
+import { isTransient } from '../registers/call.ts';
+import { ClientError } from '../support/error.ts';
+import type { SessionCall } from './sessions.ts';
+
+const RETRY_MS = 2_000;
+const MAX_IDS = 100_000;
+
+/** Repeats the logouts that no majority has stored, because the only member that has one may go down with it. */
+export class PendingLogouts {
+  readonly #ids = new Set<string>();
+  readonly #createCall: () => Promise<SessionCall>;
+
+  constructor(createCall: () => Promise<SessionCall>) {
+    this.#createCall = createCall;
+  }
+
+  has(id: string): boolean {
+    return this.#ids.has(id);
+  }
+
+  add(id: string): void {
+    if (this.#ids.size === 0) this.#schedule();
+    if (this.#ids.size < MAX_IDS) this.#ids.add(id);
+  }
+
+  #schedule(): void {
+    setTimeout(() => void this.#repeat(), RETRY_MS).unref();
+  }
+
+  /** Stops at the first logout that is still unsafe, so that an outage costs one call in each round. */
+  async #repeat(): Promise<void> {
+    for (const id of this.#ids) {
+      try {
+        const call = await this.#createCall();
+        await call.revoke(await call.load(id));
+        if (call.unsafeLogouts.length > 0) return this.#schedule();
+      } catch (error) {
+        if (error instanceof ClientError && isTransient(error)) return this.#schedule();
+      }
+      this.#ids.delete(id);
+    }
+  }
+}

@@ -1,0 +1,76 @@
+import type { ServerResponse } from 'node:http';
+
+interface Session {
+  readonly id: string;
+  save(callback: (error: unknown) => void): unknown;
+}
+
+interface SessionRequest {
+  readonly session?: Session | undefined;
+  readonly sessionID?: string | undefined;
+  readonly sessionStore?: object | undefined;
+}
+
+/** The headers of a response that must not describe the error that replaces it. */
+const REPLACED_HEADERS = [
+  'location',
+  'content-length',
+  'content-type',
+  'content-encoding',
+  'content-disposition',
+  'etag',
+];
+
+/** What each session held when a `RegisterStore` was last asked to save it. */
+const savedContents = new WeakMap<object, string>();
+
+export function noteSave(session: object): void {
+  savedContents.set(session, describe(session));
+}
+
+/** Like express-session, ignores the cookie. */
+function describe(session: Partial<Session> | undefined): string {
+  return JSON.stringify({ ...session, cookie: session?.id });
+}
+
+/**
+ * Middleware that follows express-session's. It holds a response back until the changed session is saved, so that the
+ * user's next request finds it in every process. If the save fails, the error goes to your error handler instead.
+ *
+ * @param request The request, with its session.
+ * @param response The response. One that is streamed has already begun, so only its end waits.
+ * @param next Express's callback.
+ */
+export function saveFirst(request: SessionRequest, response: ServerResponse, next: (error?: unknown) => void): void {
+  const initialContent = describe(request.session);
+  const end = response.end.bind(response);
+  const save = (): Promise<unknown> | undefined => {
+    const { session, sessionID, sessionStore } = request;
+    if (session && describe(session) !== (savedContents.get(session) ?? initialContent))
+      return new Promise((resolve) => session.save(resolve));
+    // The handler may have begun a save or a logout without waiting for it.
+    return (sessionStore as { findPendingWrite?(id: unknown): Promise<unknown> } | undefined)?.findPendingWrite?.(
+      sessionID,
+    );
+  };
+  response.end = ((...args: Parameters<typeof end>) => {
+    response.end = end;
+    const saving = save();
+    if (saving === undefined) return end(...args);
+    // Later handlers must see that the request is answered.
+    response.end = () => response;
+    Object.defineProperty(response, 'headersSent', { value: true, configurable: true });
+    const finish = (error: unknown): void => {
+      response.end = end;
+      Reflect.deleteProperty(response, 'headersSent');
+      if (!error) return void end(...args);
+      if (response.headersSent) response.destroy();
+      else for (const name of REPLACED_HEADERS) response.removeHeader(name);
+      response.statusCode = 500;
+      next(error);
+    };
+    saving.then(finish, finish).catch(next);
+    return response;
+  }) as typeof end;
+  next();
+}
