@@ -66,12 +66,26 @@ class ReadTimer {
   }
 }
 
+/** Another member. It is also timed between the slow calls, because these may keep step with its own pauses. */
+interface Rival {
+  readonly endpoint: Endpoint;
+  readonly duringCalls: ReadTimer;
+  readonly atRandom: ReadTimer;
+}
+
+interface Comparison {
+  readonly endpoint: Endpoint;
+  readonly own: ReadTimer;
+  readonly rivals: readonly Rival[];
+  /** Aborting it ends the comparison. */
+  readonly controller: AbortController;
+}
+
 export class MemberComparison {
   readonly #options: MemberComparisonOptions;
   /** The connection whose calls are slow, and its state at the last round. */
   #suspect: { connection: MemberConnection; timer: ReadTimer; atMs: number; callCount: number } | null = null;
-  /** The comparison in progress. Aborting its controller ends it. */
-  #running: { readonly timers: Map<Endpoint, ReadTimer>; readonly controller: AbortController } | null = null;
+  #running: Comparison | null = null;
   #nextRoundAtMs = 0;
   /** After a comparison, reads may take `toleratedMs` for a while without causing another. */
   #pause = { toleratedMs: 0, untilMs: -Infinity, lengthMs: 0 };
@@ -96,7 +110,16 @@ export class MemberComparison {
     if (isNew) return this.#running?.controller.abort();
     if (this.#running === null && this.#isSuspicious(timer))
       this.#begin(connection, timer.samplesMs.slice(-SUSPICIOUS_READS));
-    for (const each of this.#running?.timers.values() ?? [timer]) void each.sample().then(() => this.#judge());
+    void (this.#running === null ? timer.sample() : this.#sampleAll(this.#running));
+  }
+
+  async #sampleAll({ own, rivals, controller: { signal } }: Comparison): Promise<void> {
+    const { clock } = this.#options;
+    const sample = (timer: ReadTimer): void => void timer.sample().then(() => this.#judge());
+    sample(own);
+    for (const { duringCalls } of rivals) sample(duringCalls);
+    await clock.sleep(2 * ROUND_MS * clock.random(), signal, true);
+    if (!signal.aborted) for (const { atRandom } of rivals) sample(atRandom);
   }
 
   #isSuspicious({ samplesMs }: ReadTimer): boolean {
@@ -111,15 +134,19 @@ export class MemberComparison {
     const others = endpoints.inDialOrder().filter(({ address }) => address !== connection.endpoint.address);
     const createTimer = (endpoint: Endpoint) => new ReadTimer(open(endpoint, connection), clock);
     const own = createTimer(connection.endpoint);
-    const timers = new Map([[connection.endpoint, own], ...others.map((each) => [each, createTimer(each)] as const)]);
+    const rivals = others.map((endpoint) => {
+      const duringCalls = createTimer(endpoint);
+      return { endpoint, duringCalls, atRandom: new ReadTimer(duringCalls.connection, clock) };
+    });
     const controller = new LinkedController(closeSignal);
-    this.#running = { timers, controller };
+    this.#running = { endpoint: connection.endpoint, own, rivals, controller };
     void clock.sleep(COMPARISON_MS, controller.signal, true).then(() => {
       controller.release();
       this.#running = null;
       this.#suspect = null;
       this.#beginPause(2 * Math.max(...suspiciousMs, own.getNthLongestMs(SAMPLE_COUNT >> 1, 0)));
-      for (const timer of timers.values()) timer.connection.then((each) => each.close()).catch(() => undefined);
+      for (const timer of [own, ...rivals.map(({ duringCalls }) => duringCalls)])
+        timer.connection.then((each) => each.close()).catch(() => undefined);
     });
   }
 
@@ -134,12 +161,12 @@ export class MemberComparison {
   /** Another member wins if all of its reads but one were far quicker than the suspect's median. */
   #judge(): void {
     if (this.#running?.controller.signal.aborted !== false) return;
-    const { timers, controller } = this.#running;
-    const [[slow, own], ...others] = [...timers] as [[Endpoint, ReadTimer], ...[Endpoint, ReadTimer][]];
+    const { endpoint, own, rivals, controller } = this.#running;
     const ownMs = own.getNthLongestMs(SAMPLE_COUNT >> 1, 0);
-    const [quick] = others.find(([, timer]) => SLOW_FACTOR * timer.getNthLongestMs(1, Infinity) < ownMs) ?? [];
+    const isQuick = (timer: ReadTimer): boolean => SLOW_FACTOR * timer.getNthLongestMs(1, Infinity) < ownMs;
+    const quick = rivals.find(({ duringCalls, atRandom }) => isQuick(duringCalls) && isQuick(atRandom));
     if (quick === undefined || ownMs <= SLOW_CALL_MS) return;
     controller.abort();
-    this.#options.onSlowMember(slow, quick);
+    this.#options.onSlowMember(endpoint, quick.endpoint);
   }
 }
