@@ -71,7 +71,7 @@ test('a seed replays identically', async () => {
 test.each([
   ['takes any notice for its admission', createAimedFaults, 26, 'One directory per id'],
   ['keeps its damaged files', createAimedFaults, 26, 'No stop'],
-  ['takes a missing hash for 0', createAimedFaults, 1, 'No false alarm'],
+  ['takes a missing hash for 0', createAimedFaults, 7, 'No false alarm'],
   ['takes silence for agreement', createDivergedMember, 1, 'Different data never agree'],
   ['removes a voter before the new one has the registers', createAimedFaults, 49, 'Voters hold the registers'],
   ['acknowledges before its sync', createAimedFaults, 1, 'Durable Election'],
