@@ -119,7 +119,7 @@ function assertClearOrder(pending: readonly FolderMigration[]): void {
   throw new OperationError(
     'MigrationRefused',
     'notApplied',
-    `${problem}. Begin their names with different numbers of the same length.`,
+    `${problem}. Begin their names with different numbers of the same length, or remove one that must not run.`,
   );
 }
 

@@ -5,7 +5,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
 import { readFolder } from './folder.ts';
 
-const readMigrations = async (path) => (await readFolder(path)).migrations;
+const readMigrations = async (path: string | URL) => (await readFolder(path)).migrations;
 
 function createFolder(files: Record<string, string | Uint8Array>): string {
   const folder = temporaryDirectory();

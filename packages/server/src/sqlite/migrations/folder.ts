@@ -109,7 +109,7 @@ export async function readFolder(location: string | URL): Promise<Folder> {
     isPrisma ||
     tool?.compare !== undefined ||
     (tool !== undefined && compareVersions(first, second, /^\d+/) < 0) ||
-    isOrderClear(first, second);
+    (isOrderClear(first, second) && !areDialects(first, second));
   const migrations = all.map((file, index) => {
     const { name, when, sql, unsupported, refusal = checkFile(tool, file, all) } = file;
     const next = all[index + 1];
@@ -118,6 +118,12 @@ export async function readFolder(location: string | URL): Promise<Folder> {
     return { name, when, sql, unsupported, refusal, rival };
   });
   return { migrations, ignored };
+}
+
+/** Whether the names differ only in a last part such as `.postgres`, so that only one of them is meant to run. */
+function areDialects(first: string, second: string): boolean {
+  const dialect = /\.(?:sqlite3?|postgres(?:ql)?|pg|mysql|mariadb|mssql|cockroach)$/i;
+  return first.replace(dialect, '') === second.replace(dialect, '');
 }
 
 async function parseFiles(folder: string, { layout, files }: Listing): Promise<(FolderMigration & SqlFile)[]> {
@@ -144,7 +150,8 @@ async function parseFiles(folder: string, { layout, files }: Listing): Promise<(
 
 /** The SQL is a comment, which gives each such entry a digest of its own. */
 function toUnsupported(name: string, unsupported: Unsupported, layout: Layout): FolderMigration & SqlFile {
-  const expected = layout === 'flat' ? 'a top-level .sql file' : `a folder with ${layout}`;
+  const expected =
+    layout === 'flat' ? `a ${unsupported === 'stray' ? 'top-level ' : ''}.sql file` : `a folder with ${layout}`;
   const refusal =
     unsupported === 'stray' && !name.includes('/')
       ? 'it may be a down migration, but is not the twin of an up file in a form that Polder knows. If it should run, name it like the other migrations. Otherwise move it out of the folder.'

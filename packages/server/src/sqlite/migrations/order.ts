@@ -3,6 +3,7 @@
 const NATURAL_ORDER = new Intl.Collator('en', { numeric: true });
 /** A version with any number of parts, such as `3`, `1_2` or `2024-01-31`. */
 const VERSION = /(?<=^v?)\d+(?:[._-]\d+(?![a-z\d]))*/i;
+const YEAR_LAST = /^(\d\d)[._-](\d\d)[._-](\d{4})(?!\d)/;
 /** A counter without padding. Longer numbers may be dates. */
 const COUNTER = /^[1-9]\d{0,4}$/;
 
@@ -32,9 +33,15 @@ export function isOrderClear(first: string, second: string): boolean {
   const digitsA = VERSION.exec(first)?.[0].replace(/\D/g, '') ?? '';
   const digitsB = VERSION.exec(second)?.[0].replace(/\D/g, '') ?? '';
   if (digitsA !== '' && compareVersions(first, second, VERSION) > 0) return false;
+  if ([first, second].every((name) => YEAR_LAST.test(name)) && !areDatesInOrder(first, second)) return false;
   if (isCountingUp(first, second)) return true;
   const areDates = digitsA.length >= 8 && digitsB.length >= 8;
   return first < second && !(areDates && digitsA > digitsB);
+}
+
+/** The day may come before or after the month. */
+function areDatesInOrder(first: string, second: string): boolean {
+  return ['$3$2$1', '$3$1$2'].every((form) => first.replace(YEAR_LAST, form) < second.replace(YEAR_LAST, form));
 }
 
 /** Nobody means 10 to run before 9. But 1.25 may be meant to run before 1.5. */

@@ -35,14 +35,14 @@ export function assertNoOtherHistory(database: DatabaseSync, names: readonly str
     });
   const matched = histories.map((history) => ({
     ...history,
-    last: findLastApplied(history.rows, names, history.isKnown),
+    applied: findApplied(history.rows, names, history.isKnown),
   }));
   const history =
-    matched.find(({ last }) => last !== undefined) ??
+    matched.find(({ applied }) => applied.length > 0) ??
     matched.find(({ isKnown, rows }) => isKnown && !hasOwnRecords && rows.length > 0);
   if (history === undefined) return;
   const problem = `${history.source} shows that another tool has migrated this database, but Polder has no record of this folder. Nothing was changed`;
-  const suggestion = history.last === undefined ? '' : `, which seems to be ${JSON.stringify(history.last)}`;
+  const suggestion = suggestBaseline(history.applied, names);
   const remedy = `Set baseline to the last migration that the database has${suggestion}. If it has none of them, set baseline to ""`;
   throw new OperationError('MigrationRefused', 'notApplied', `${problem}. ${remedy}.`);
 }
@@ -54,7 +54,17 @@ function readRows(database: DatabaseSync, table: string): Row[] {
   return select.all().filter((row) => row['version_id'] !== 0n && row['user_version'] !== 0n);
 }
 
-function findLastApplied(rows: readonly Row[], names: readonly string[], mayUseId: boolean): string | undefined {
+function suggestBaseline(applied: readonly string[], names: readonly string[]): string {
+  const last = applied.at(-1);
+  if (last === undefined) return '';
+  const suggestion = `, which seems to be ${JSON.stringify(last)}`;
+  const gaps = names.slice(0, names.indexOf(last)).filter((name) => !applied.includes(name));
+  // Some tools keep only the latest version.
+  if (applied.length === 1 || gaps.length === 0) return suggestion;
+  return `${suggestion}. But the history lacks ${JSON.stringify(gaps)}, which a baseline skips too. If they must run, first renumber them to come after it`;
+}
+
+function findApplied(rows: readonly Row[], names: readonly string[], mayUseId: boolean): string[] {
   // The last row of a migration counts, because goose may append one when it undoes a migration.
   const isAppliedByKey = new Map<string, boolean>();
   for (const row of rows) {
@@ -67,10 +77,8 @@ function findLastApplied(rows: readonly Row[], names: readonly string[], mayUseI
       if (typeof value === 'string') isAppliedByKey.set(value.replace(/^.*\/|(?:\.up)?\.sql$/g, ''), isApplied);
   }
   isAppliedByKey.delete('');
-  return (
-    names.findLast((name) => isAppliedByKey.get(name)) ??
-    names.findLast((name) => isAppliedByKey.get(toVersionKey(name)))
-  );
+  const byName = names.filter((name) => isAppliedByKey.get(name));
+  return byName.length > 0 ? byName : names.filter((name) => isAppliedByKey.get(toVersionKey(name)));
 }
 
 /** Gives `V1.2__users`, `001.2` and `1.2` the same key, and ignores the dashes of a date. Is empty without a version. */

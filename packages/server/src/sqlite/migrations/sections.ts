@@ -39,7 +39,7 @@ const EXACT_END = /^\S*\s*(?:up|down)(?:\s+(?:migration|notransaction|transactio
 const REPEATABLE_MARKER = /^\+?migrate\b/i;
 /** A comment that says little more than "down", as the markers of unknown tools do. The last form is tern's. */
 const UNKNOWN_MARKER =
-  /^\W*(?:(?:[+@!]\w+|\w+:|goose|migrate|migration|begin)[\W_]*)?(?:downs?|downgrade|rollback|undo|revert)(?:\s+(?:migration|section|script|sql))?\W*$|^create above \/ drop below/i;
+  /^\W*(?:(?:[+@!]\w+|\w+:|goose|migrate|migration|begin|to)[\W_]*)?(?:downs?|downgrade|roll ?back|undo|revert|reverse|backwards?)(?:\s+(?:migration|section|script|sql))?\W*$|^create above \/ drop below/i;
 
 /** Returns the SQL to run. No statement is left out unless an exact marker says so: any doubt is a refusal. */
 export function findUpSection(sql: string, kind: FileKind): ParsedFile {
@@ -67,7 +67,7 @@ export function findUpSection(sql: string, kind: FileKind): ParsedFile {
     (comment, index) =>
       directionOf(comment) === 'down' &&
       comment.position < (markers[index + 1]?.position ?? tokenCount) &&
-      !(mayDrop && EXACT_END.test(comment.text)),
+      !(mayDrop && (hasSections ? EXACT_END.test(comment.text) : standsAlone(comment, comments))),
   );
   if (kind === 'generated') return { sql: upSql, refusal: explainDoubt(doubtfulMarker, kind) };
   const upEnd = markers.find((comment) => directionOf(comment) === 'down')?.position ?? tokenCount;
@@ -79,6 +79,13 @@ export function findUpSection(sql: string, kind: FileKind): ParsedFile {
     (kind === 'whole' && pattern === PLAIN_MARKER ? undefined : checkPreamble(preamble, marker)) ??
     checkRepeatedUp(markers.map(directionOf), marker);
   return { sql: upSql, marker, refusal };
+}
+
+/** Without an up marker, "down" could be the last word of a wrapped sentence, or a heading. */
+function standsAlone({ text, position, offset }: CommentLine, comments: readonly CommentLine[]): boolean {
+  const isProse = (other: CommentLine): boolean =>
+    other.position === position && other.offset < offset && /\w$/.test(other.text);
+  return /^down[\s-]*$/i.test(text) && !comments.some(isProse);
 }
 
 function resemblesMarker({ text, position }: CommentLine, kind: FileKind): boolean {

@@ -9,7 +9,7 @@ import { queryColumn, startSingleMember } from '../cluster.test-support.ts';
 import { readFolder } from './folder.ts';
 import { assertNoOtherHistory } from './other-tools-history.ts';
 
-const readMigrations = async (path) => (await readFolder(path)).migrations;
+const readMigrations = async (path: string | URL) => (await readFolder(path)).migrations;
 
 type Files = Record<string, string>;
 
@@ -87,6 +87,8 @@ it.each<[string, Files, RegExp]>([
     '-- +micrate Down',
     '-- //@UNDO',
     '-- !Downs',
+    '-- To roll back:',
+    '-- Hosts that went\n-- down',
     '-- === Down migration ===',
     '/* rollback */',
     '-- name: down',
@@ -203,6 +205,8 @@ it.each([
   ['1_a 1_1_b', false],
   ['1.5_a 1.25_b', false],
   ['1_a 1_B', false],
+  ['02-01-2024_b 15-12-2023_a', false],
+  ['1_a.postgres.up 1_a.sqlite3.up', false],
   ['002_a 0010_b', false],
   ['2024-12-01_a 20240101_b', false],
   ['1_a 2_b 10_c seed', true],
@@ -242,8 +246,9 @@ it('opens a folder that 0.5.0 has applied, with the SQL files that it skipped or
 });
 
 describe("another tool's history", () => {
-  const table = (definition, values) => `create table ${definition}; insert into ${definition} values ${values}`;
-  const check = (sql) => () => {
+  const table = (definition: string, values: string) =>
+    `create table ${definition}; insert into ${definition} values ${values}`;
+  const check = (sql: string) => () => {
     const database = new DatabaseSync(':memory:');
     database.exec(sql);
     assertNoOtherHistory(database, ['001_a', '002_b', '003_c']);
@@ -259,6 +264,9 @@ describe("another tool's history", () => {
     table('shop_migration_log (file)', "('db/002_b.sql')"),
     'pragma user_version = 2',
   ])('suggests a baseline after %s', (sql) => expect(check(sql)).toThrow('seems to be "002_b"'));
+
+  it('names the migrations that it has skipped', () =>
+    expect(check(table('schema_migrations (version)', '(1), (3)'))).toThrow('lacks ["002_b"]'));
 
   it.each([
     table('goose_db_version (version_id)', '(0)'),
@@ -280,12 +288,13 @@ describe("another tool's history", () => {
   });
 });
 
-it('a migration changes nothing if its function returns before its last statement', async () => {
+it('a migration changes nothing if its text or its function ends before its last statement', async () => {
   const { db, readLog } = await start();
-  const run = async (execute) =>
+  const run = async (execute: (text: string) => Promise<unknown>) =>
     void execute(log('1'))
       .then(() => execute(log('2')))
       .catch(() => undefined);
+  await expect(db.migrate(`${log('1')}\0${log('2')}`)).rejects.toThrow('NUL');
   await expect(db.migrate({ name: 'a', run })).rejects.toMatchObject({ code: 'MigrationFailed' });
   expect(await readLog()).toEqual([]);
 });

@@ -188,6 +188,15 @@ it.each([
     async (tx) => find(tx, 'x').get() && tx.rollback(),
     'MissingAwait',
   ],
+  [
+    'reads a missing row before it returns it',
+    async (tx) => {
+      const row = find(tx, 'x').get();
+      await insert(tx, `${row.id}`);
+      return row;
+    },
+    'MissingAwait',
+  ],
   ['leaves raw SQL unawaited in an async function', async (tx) => void insertRaw(tx, 'x'), 'MissingAwait'],
   ['runs raw SQL on the outer instance', (_, orm) => void insertRaw(orm, 'x'), 'StatementRefused'],
   ['runs a builder of the outer instance', (_, orm) => void insert(orm, 'x').run(), 'StatementRefused'],

@@ -44,14 +44,14 @@ interface Invocation {
 /** Repeats `run` until every callback has run in its own style. Each callback causes at most one repetition. */
 export async function runAttempts(sql: Sql, run: (attempt: Attempt) => unknown): Promise<unknown> {
   const asyncBySource = new Map<string, boolean>();
-  let firstError: unknown;
+  let firstError: Error | undefined;
   sql.prepare('savepoint polder_attempt').run();
   for (;;) {
     const attempt = new Attempt(sql, asyncBySource);
     const [outcome] = await Promise.allSettled([(async () => await run(attempt))()]);
     const misjudged = attempt.abandonIfMisjudged();
     if (misjudged === undefined) return attempt.finish(outcome);
-    if (outcome.status === 'rejected') firstError ??= outcome.reason;
+    if (outcome.status === 'rejected') firstError ??= outcome.reason as Error;
     const source = String(misjudged.callback);
     if (asyncBySource.has(source)) throw firstError ?? missingAwaitError('mixes promises with synchronous code');
     asyncBySource.set(source, misjudged.provedAsync);
@@ -229,8 +229,16 @@ export class Attempt {
   #requireAwait(subject: string, promise: Promise<unknown>, hasNoResult = false): object {
     const createError = (): Error => missingAwaitError(`needs the result of ${subject}`);
     if (this.#unawaited.size >= MAX_UNAWAITED) throw createError();
-    // The prototype keeps `instanceof Promise` true. For a native promise, `await` would bypass `then`.
-    const handle = makeAwaitable(Object.create(Promise.prototype) as object, () => {
+    // For a native promise, `await` would bypass `then`. Reading a column of this one is a mistake that no later
+    // `await` makes good.
+    const prototype = new Proxy(Object.create(Promise.prototype) as object, {
+      get: (target, key): unknown => {
+        if (typeof key === 'string' && !(key in target) && this.#unawaited.has(handle))
+          this.#unawaited.set(key, createError);
+        return Reflect.get(target, key);
+      },
+    });
+    const handle = makeAwaitable(Object.create(prototype) as object, () => {
       this.#onAwaited(handle);
       return promise;
     });
@@ -245,12 +253,12 @@ export class Attempt {
 
 /** The error keeps its class and code, because a synchronous driver throws the same one if nothing catches it. */
 function explainUncaught(error: unknown): unknown {
-  const hint = ' (without an await, the transaction could not catch this)';
+  const hint = ' (a query or nested transaction had no await, so this could not be caught)';
   if (error instanceof Error && !error.message.endsWith(hint)) Reflect.set(error, 'message', error.message + hint);
   return error;
 }
 
 function missingAwaitError(problem: string): OperationError {
-  const message = `The transaction's function ${problem}. Make the function async, and await each query.`;
+  const message = `The transaction's function ${problem}. Await every query that it starts, in an async function.`;
   return new OperationError('MissingAwait', 'notApplied', message);
 }

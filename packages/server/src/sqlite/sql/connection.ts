@@ -7,7 +7,7 @@ import { lateStatementError, returnedEarlyError } from './misuse.ts';
 import { adaptBindings, detectNodeDefects } from './node-defects.ts';
 import { requireColumnSupport } from './requirements.ts';
 import { checkStatement, type SqlContext, type StatementKind } from './rules.ts';
-import { splitStatements } from './tokens.ts';
+import { assertSingleStatement, splitStatements } from './tokens.ts';
 import type { Sql, Statement, StatementOptions } from './types.ts';
 
 const MAX_CACHED_STATEMENTS = 1_000;
@@ -42,6 +42,7 @@ export class Connection {
     const cache = this.#caches[cacheIndex] as Map<string, StatementSync>;
     const cached = cache.get(text);
     if (cached !== undefined) return cached;
+    assertSingleStatement(text);
     const kind = checkStatement(text, this.context);
     onClassified(kind);
     const statement = this.compile(text, options);

@@ -1,5 +1,5 @@
 import { adaptBindings } from './node-defects.ts';
-import { isRowWrite, isSelect, splitStatements } from './tokens.ts';
+import { assertSingleStatement, isRowWrite, isSelect } from './tokens.ts';
 import type { BoundStatement, SQLOutputValue, Statement, StatementOptions, StatementResult } from './types.ts';
 
 interface SqlConnection {
@@ -11,11 +11,7 @@ export function executeStatement(
   connection: SqlConnection,
   { text, values = [], readBigInts = false }: BoundStatement,
 ): StatementResult {
-  // `prepare` would ignore all statements but the first.
-  if (text.includes(';') && splitStatements(text).length > 1) {
-    const message = 'The string has several statements, and none was run. Pass them one by one, or use db.batch.';
-    throw Object.assign(new Error(message), { code: 'StatementRefused' });
-  }
+  assertSingleStatement(text);
   const statement = connection.prepare(text, { readBigInts, returnArrays: true });
   const toInteger = (value: unknown): number | bigint =>
     readBigInts || !Number.isSafeInteger(Number(value)) ? BigInt(value as bigint) : Number(value);

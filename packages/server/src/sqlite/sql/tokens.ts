@@ -85,6 +85,14 @@ export function splitStatements(text: string): string[] {
   return statements;
 }
 
+/** `prepare` would ignore all statements but the first. */
+export function assertSingleStatement(text: string): void {
+  if (!text.includes(';') || splitStatements(text).length < 2) return;
+  const message =
+    'The string has several statements, and none was run. Pass them one by one, or use db.batch or sql.exec.';
+  throw Object.assign(new Error(message), { code: 'StatementRefused' });
+}
+
 function isTrigger([first, second, third]: readonly string[]): boolean {
   return (
     first === 'create' &&

@@ -130,9 +130,20 @@ it('a prepared statement throws if used after its transaction ends, even inside 
   expect(await readTexts()).toHaveLength(1);
 });
 
+it('prepare refuses a second statement and a Date, which node:sqlite would drop', async () => {
+  const { db, readTexts } = await startWithSchema();
+  const insert = db.transaction('insert', (sql, rest: string, value: unknown) =>
+    sql.prepare(`insert into notes (text) values (?);${rest}`).run(value as string),
+  );
+  await expect(insert('delete from notes', 'a')).rejects.toMatchObject({ code: 'StatementRefused' });
+  await expect(insert('', new Date())).rejects.toMatchObject({ code: 'ERR_INVALID_ARG_TYPE' });
+  await insert(' -- one; only', 'b');
+  expect(await readTexts()).toEqual(['b']);
+});
+
 it('a transaction changes nothing if statements follow its return', async () => {
   const { db, readTexts } = await startWithSchema();
-  const addTwice = async (sql) => {
+  const addTwice = async (sql: Sql) => {
     await Promise.resolve(insertNote(sql, 'first'));
     insertNote(sql, 'second');
   };
