@@ -21,11 +21,13 @@ export async function benchSessions(_progress: unknown, quick: boolean): Promise
   const rounds = quick ? 1 : 5;
   const cluster = await Cluster.start({ name: 'polder', members: 3 });
   const polder = await connect(cluster.members.map(({ host, clientPort }) => `${host}:${clientPort}`));
-  const polderMs = await measure(new RegisterStore(polder.registers), cluster, rounds).finally(() => polder.close());
+  const polderMs = await measure(new RegisterStore(polder.registers), cluster, rounds);
+  await polder.close();
   await cluster.stop();
   const redis = await Redis.start();
   const client = await createClient({ url: `redis://${redis.endpoint}` }).connect();
-  const redisMs = await measure(new RedisStore({ client }), redis, rounds).finally(() => client.close());
+  const redisMs = await measure(new RedisStore({ client }), redis, rounds);
+  await client.close();
   await redis.stop();
   return { polderMs, redisMs };
 }

@@ -547,8 +547,8 @@ test.each<BreakerOptions>([
 
 test.each([1, 3])('a breaker with %i probes recovers if it is saved and restored around each call', async (probes) => {
   const clock = Object.assign(new VirtualPlatform(), { unixMs: () => clock.now() });
-  let saved;
-  const invoke = async (work) => {
+  let saved: BreakerSnapshot | undefined;
+  const invoke = async (work: () => unknown) => {
     const circuit = breaker({ consecutiveFailures: 1, openFor: 1_500, jitter: 0, probes, runtime: clock.runtime });
     if (saved !== undefined) circuit.hydrate(JSON.parse(JSON.stringify(saved)));
     const { ok } = await circuit.tryRun(work);
@@ -559,5 +559,5 @@ test.each([1, 3])('a breaker with %i probes recovers if it is saved and restored
   await invoke(() => Promise.reject(new Error('HTTP 503')));
   const results = [];
   while (results.length <= probes) results.push(await invoke(() => 1));
-  expect([results, saved.state]).toEqual([[false, ...Array(probes).fill(true)], 'closed']);
+  expect([results, saved?.state]).toEqual([[false, ...Array(probes).fill(true)], 'closed']);
 });

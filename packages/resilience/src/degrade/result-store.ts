@@ -78,7 +78,7 @@ export class ResultStore {
   }
 
   /** Removes what older calls have stored, or the selected part of it. */
-  remove({ resource, serial }: Ticket, isSelected = (_: StoredResult) => true): void {
+  remove({ resource, serial }: Ticket, isSelected: (result: StoredResult) => boolean = () => true): void {
     resource.removalSerial = Math.max(resource.removalSerial, serial);
     for (const entry of resource.entries.values()) if (entry.serial < serial && isSelected(entry)) this.#delete(entry);
   }

@@ -286,7 +286,7 @@ describe('two users', () => {
   test('count as one with ignoreCredentials', async () => {
     const replies = [status(503), ok('old')];
     const shop = service('shop', {
-      fetch: async () => replies.pop(),
+      fetch: async () => replies.pop() as Response,
       retry: null,
       perCall: [coalesce()],
       ignoreCredentials: true,
@@ -300,6 +300,9 @@ test('a stale response is marked, and lacks the fields that no-cache names', asy
   const { clock, shop, ask } = setUp();
   await ask(ok('old', { age: '2', 'cache-control': 'no-cache="set-cookie"', 'set-cookie': 'a=1' }));
   await clock.advance('5s');
-  const { headers, degraded } = await shop.fetch('http://shop/', { key: 'a', reply: status(503) });
+  const { headers, degraded } = (await shop.fetch('http://shop/', {
+    key: 'a',
+    reply: status(503),
+  } as never)) as Response & { degraded: string };
   expect([headers.get('age'), headers.get('set-cookie'), degraded]).toEqual(['7', null, 'stale']);
 });
