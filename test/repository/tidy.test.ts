@@ -52,7 +52,7 @@ const LAYERS = {
     ['limits', 'hedge', 'registry'],
     ['breaker', 'bulkhead', 'retry', 'timeout', 'coalesce', 'degrade'],
     ['pipeline'],
-    ['classify'],
+    ['classify', 'testing'],
     ['http'],
     ['runtime'],
     ['base'],

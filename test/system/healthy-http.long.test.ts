@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
+import { Readable } from 'node:stream';
 import { balancer } from '@polder/client/balancer';
 import {
   adaptiveLimit,
@@ -142,3 +143,28 @@ describe.each(Object.entries(CLIENTS))('%s', (client, send) => {
     },
   );
 });
+
+test.for(['fetch', 'node-fetch'])(
+  'only the target counts against a breaker, not a cancelled call or upload: %s',
+  async (client, { onTestFinished }) => {
+    let onRequest;
+    const server = createServer((request) => onRequest(request));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => server.close().closeAllConnections());
+    const url = `http://127.0.0.1:${server.address().port}/`;
+    const circuit = breaker({ consecutiveFailures: 1 });
+    const api = service('api', { timeout: '5m', perAttempt: [circuit], fetch: CLIENTS[client] });
+    const upload = (interrupt) => {
+      const body = new Readable({ read() {} });
+      body.push('a');
+      onRequest = (request) => interrupt(body, request);
+      return expect(api.fetch(url, { method: 'POST', body, duplex: 'half' })).rejects.toThrow();
+    };
+    await expect(api.run(() => CLIENTS.axios(url, { signal: AbortSignal.abort() }))).rejects.toThrow();
+    if (client === 'fetch')
+      await upload((body) => body.destroy(Object.assign(new Error('aborted'), { code: 'ECONNRESET' })));
+    expect(circuit.state.state).toBe('closed');
+    await upload((_, request) => request.destroy());
+    expect(circuit.state.state).toBe('open');
+  },
+);

@@ -1,6 +1,6 @@
 /** Plumbing for Polder's other packages. It is not public, and may change in any release. */
 export { isTimeout } from './classify/classify.ts';
-export { isSafeMethod } from './http/client-errors.ts';
+export { isSafeMethod, noteIfUploadFailed } from './http/client-errors.ts';
 export { STREAM_AFTER_MS, watchBody } from './http/watched-body.ts';
 export { scheduleInSteps } from './runtime/stepped-timer.ts';
 export { BALANCED_TARGET, type BalancedRequest, type BalancedTarget } from './service/balanced-target.ts';

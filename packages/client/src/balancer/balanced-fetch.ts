@@ -8,7 +8,14 @@ import {
   retry,
   type TimerHandle,
 } from '@polder/resilience';
-import { type BalancedRequest, isSafeMethod, isTimeout, scheduleInSteps, watchBody } from '@polder/resilience/internal';
+import {
+  type BalancedRequest,
+  isSafeMethod,
+  isTimeout,
+  noteIfUploadFailed,
+  scheduleInSteps,
+  watchBody,
+} from '@polder/resilience/internal';
 import { argumentTypeError, ClientError, misuseError, redactAddress } from '../support/error.ts';
 import type { BackendCall, CallResult } from './backend-call.ts';
 import { type Backends, parseBackendUrl, startCall } from './backends.ts';
@@ -114,6 +121,7 @@ export class BalancedCall implements BalancedRequest {
       this.#judgeResponse(backend, response, signal);
       return response;
     } catch (error) {
+      noteIfUploadFailed(error, this.#arguments.init);
       backend.end(judgeError(error, signal));
       if (error instanceof Error && !signal.aborted) Reflect.set(error, 'instance', instance);
       throw error;

@@ -223,7 +223,7 @@ export class BreakerCore {
       if (verdict !== 'failure') return;
       this.#lastFailureMs = endMs;
       if (!isCounted || runs !== this.#runs || this.#state !== 'closed') return;
-      if (wasClosed) return this.#reviseSuccess(endMs, position);
+      if (wasClosed) return this.reviseSuccess(endMs, permit, position);
       if (runs.hasConfirmed) return;
       // The probe that closed the breaker has failed, and nothing has succeeded since.
       this.#openCount = openCount;
@@ -232,7 +232,9 @@ export class BreakerCore {
     };
   }
 
-  #reviseSuccess(now: number, position: number): void {
+  /** @internal Replaces a success that was recorded in `epoch` with a failure. By default, that is the latest. */
+  reviseSuccess(now: number, epoch: number, position = this.#runs.position - this.#runs.current): void {
+    if (this.#state !== 'closed' || epoch !== this.#epoch) return;
     const runLength = this.#runs.revise(position);
     this.#updateFastPath();
     const { window } = this.rules;

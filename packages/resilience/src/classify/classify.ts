@@ -2,7 +2,7 @@
 
 import { checkOutcome } from '../base/options.ts';
 import { isResilienceError, type Outcome, type OutcomePredicate, type ResilienceCode } from '../base/outcome.ts';
-import { getErrorStatus, getHttpStatus } from '../http/client-errors.ts';
+import { getErrorStatus, getHttpStatus, isCancelledByCaller } from '../http/client-errors.ts';
 import { classifyConnectionError, isBadJson, isInvalidRequest, mentionsLostConnection } from './connection-error.ts';
 import { classifyDatabaseError } from './database-error.ts';
 import { type ClassTraits, type OutcomeClass, TRAITS } from './outcome-class.ts';
@@ -34,6 +34,7 @@ function classifyError(error: unknown, seen: Set<unknown>): OutcomeClass {
   if (typeof error !== 'object' || error === null || seen.has(error) || seen.size >= MAX_CAUSES) return 'unclassified';
   seen.add(error);
   if (isResilienceError(error)) return POLICY_CLASSES.get(error.code) ?? 'nonRetryable';
+  if (isCancelledByCaller(error)) return 'aborted';
   const { name, code, message, cause } = error as Readonly<Record<string, unknown>>;
   const text = typeof message === 'string' ? message : '';
   if (text === 'fetch failed' && isInvalidRequest(cause)) return 'bug';

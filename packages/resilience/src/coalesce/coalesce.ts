@@ -1,13 +1,13 @@
 import { withDefaults } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
 import { type RequestIdentity } from '../http/request-identity.ts';
-import { distinguish, findAudience, shareOutcome } from '../http/sharing.ts';
+import { distinguish, findAudience, findScope, type Scope, shareOutcome } from '../http/sharing.ts';
 import { type Call, markAsShared, type Work } from '../pipeline/call.ts';
 import { type Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 
-const MAX_PERSONAL_KEYS = 1_000;
+const MAX_SCOPES = 1_000;
 
 /** A call in flight that all callers with the same key share, as in Go's singleflight. */
 interface Flight {
@@ -47,8 +47,8 @@ class Callers {
 export class Coalesce extends Policy<never, 'key'> {
   /** The flights that callers may join, by key and by what distinguishes their requests. */
   readonly #flights = new Map<string, Map<string, Flight>>();
-  /** The keys whose result has differed by user. Their users no longer wait for each other. */
-  readonly #personalKeys = new Set<string>();
+  /** For whom each key's latest result was meant, unless for its user. A caller waits only for what it is likely to get. */
+  readonly #scopes = new Map<string, Scope>();
   #joinedCount = 0;
 
   constructor(options: PolicyOptions = {}) {
@@ -80,7 +80,9 @@ export class Coalesce extends Policy<never, 'key'> {
       if (request.mayChangeResource) this.#flights.delete(key);
       return outcome;
     }
-    const distinction = distinguish(request) + (this.#personalKeys.has(key) ? (request?.credentials ?? '') : '');
+    const scope = this.#scopes.get(key);
+    if (scope === 'caller') return this.#learnScope(key, await runAlone(), request);
+    const distinction = distinguish(request) + (scope === 'everybody' ? '' : (request?.credentials ?? ''));
     const running = this.#flights.get(key)?.get(distinction);
     const isJoining = running !== undefined && isJoinable(running);
     const flight = isJoining ? running : this.#start(key, distinction, inner, work, call, context);
@@ -89,10 +91,13 @@ export class Coalesce extends Policy<never, 'key'> {
     if (isJoining) {
       this.#joinedCount++;
       call.reporter.coalesced(key);
+      const outcome = await flight.outcome;
       const isIdentified = request !== undefined || flight.request !== undefined;
-      if (isIdentified && !findAudience(await flight.outcome, flight.request)(request)) {
+      if (
+        findScope(outcome, flight.request) === 'caller' ||
+        (isIdentified && !findAudience(outcome, flight.request)(request))
+      ) {
         leave();
-        if (request?.credentials !== flight.request?.credentials) this.#markAsPersonal(key);
         return runAlone();
       }
     }
@@ -101,9 +106,12 @@ export class Coalesce extends Policy<never, 'key'> {
     return isJoining ? markAsShared({ ...copyOutcome(signal) }) : copyOutcome(signal);
   }
 
-  #markAsPersonal(key: string): void {
-    const [oldest = key] = this.#personalKeys.add(key);
-    if (this.#personalKeys.size > MAX_PERSONAL_KEYS) this.#personalKeys.delete(oldest);
+  #learnScope(key: string, outcome: Outcome<unknown>, request: RequestIdentity | undefined): Outcome<unknown> {
+    const scope = findScope(outcome, request);
+    if (scope === 'user') this.#scopes.delete(key);
+    else if (this.#scopes.set(key, scope).size > MAX_SCOPES)
+      this.#scopes.delete(this.#scopes.keys().next().value as string);
+    return outcome;
   }
 
   /** Starts a flight. It has its own signal, because the first caller may abort while others still wait. */
@@ -114,6 +122,7 @@ export class Coalesce extends Policy<never, 'key'> {
     const options = { ...call.innerOptions(context, signal), parent: undefined, failure: undefined };
     const outcome = inner.run(work, options, false) as Promise<Outcome<unknown>>;
     const outcomeFactory = outcome.then((result) => {
+      this.#learnScope(key, result, options.request);
       const byRequest = this.#flights.get(key);
       if (byRequest?.get(distinction) === flight) byRequest.delete(distinction);
       if (byRequest?.size === 0) this.#flights.delete(key);

@@ -6,7 +6,7 @@ import { getHeader, parseCacheControl, parseHttpDate } from './headers.ts';
 import type { RequestIdentity } from './request-identity.ts';
 import { getOriginalBody, isResponse, isUnreadResponse } from './response.ts';
 import { type CreateResponse, describeResponse, SharedResponse } from './shared-response.ts';
-import { type Audience, findAudience, isPublic } from './sharing.ts';
+import { type Audience, findAudience, findScope, isPublic } from './sharing.ts';
 
 /** The cacheable statuses below 400 (RFC 9110, 15.1), except 206, which holds only a part. */
 const REPRESENTING_STATUSES = new Set([200, 203, 204, 300, 301, 308]);
@@ -62,7 +62,7 @@ function createReplay(createResponse: CreateResponse, bytes: ArrayBufferLike | n
   return (ageMs) => {
     const response = createResponse(bytes?.slice(0) ?? null);
     const { headers } = response as { headers: { set(name: string, value: string): void; delete(name: string): void } };
-    for (const name of listUncachedFields(headers)) headers.delete(name);
+    for (const name of ['set-cookie', ...listUncachedFields(headers)]) headers.delete(name);
     headers.set('age', String(Math.floor((parseSecondsToMs(getHeader(headers, 'age')) + ageMs) / 1_000)));
     return Object.assign(response, { degraded: 'stale' });
   };
@@ -90,7 +90,11 @@ export function decideCacheAction(value: unknown, request: RequestIdentity | und
   const usableForMs = getUsableForMs(headers);
   // Only a `Response` can be copied without some of its fields.
   const hasUncachedField = !isResponse(value) && listUncachedFields(headers).some((name) => name in asFields(headers));
-  if (request?.forbidsStoring || usableForMs <= 0 || hasUncachedField || !audience(request)) return { type: 'discard' };
+  const isForOneGuest =
+    findScope({ ok: true, value }, request) === 'caller' &&
+    parseCacheControl(getHeader(headers, 'cache-control')).has('private');
+  if (request?.forbidsStoring || isForOneGuest || usableForMs <= 0 || hasUncachedField || !audience(request))
+    return { type: 'discard' };
   return { type: 'store', limits: { usableForMs, audience, validator }, isPublic: isPublic(value) };
 }
 

@@ -91,3 +91,18 @@ function inferKyAttempts({ retry, method }: Fields, response: unknown): unknown 
     listIncludes(methods, String(method).toLowerCase()) && listIncludes(statusCodes, getHttpStatus(response));
   return isRetried ? retriesToAttempts(limit) : undefined;
 }
+
+const uploadErrors = new WeakSet<object>();
+
+/** Remembers an error that the request's own Node stream has caused, as when a forwarded upload is cancelled. */
+export function noteIfUploadFailed(error: unknown, init: unknown): void {
+  const { errored } = asFields(asFields(init)['body']);
+  if ([...causeChain(error)].includes(errored as Fields)) uploadErrors.add(error as object);
+}
+
+/** Whether the caller's side has ended the request. axios reports a time limit in its signal in the same way. */
+export function isCancelledByCaller(error: object): boolean {
+  const { code, config } = error as Fields;
+  const { reason } = asFields(asFields(config)['signal']);
+  return uploadErrors.has(error) || (code === 'ERR_CANCELED' && asFields(reason)['name'] === 'AbortError');
+}

@@ -7,7 +7,7 @@ import { parseCacheControl } from './headers.ts';
 
 /** What `coalesce` and `staleCache` must know about an HTTP request, beyond its key. */
 export interface RequestIdentity {
-  /** Stands for the method and the body; empty for GET. Null if the request must get a response of its own. */
+  /** Stands for the method, the redirect mode and the body; empty for a plain GET. Null if the request must get a response of its own. */
   readonly variant: string | null;
   /** Stands for the user; empty without credentials. */
   readonly credentials: string;
@@ -25,11 +25,13 @@ export function identifyRequest(
 ): RequestIdentity {
   const method = request.method.toUpperCase();
   const { body, headers, cache = asFields(request.original)['cache'] } = asFields(request.init);
+  const redirect = (asFields(request.init)['redirect'] ?? asFields(request.original)['redirect'] ?? 'follow') as string;
   const isQuery = cacheable === true || isSafeMethod(method);
   const content = isQuery && cacheable !== false && request.isReplayable ? serializeBody(body) : null;
   return {
-    variant: content === null ? null : method === 'GET' ? '' : `${method} ${content}`,
-    credentials: ignoresCredentials ? '' : describeCredentials(request),
+    variant:
+      content === null ? null : method === 'GET' && redirect === 'follow' ? '' : `${method} ${redirect} ${content}`,
+    credentials: ignoresCredentials ? 'the service' : describeCredentials(request),
     forbidsStoring: cache === 'no-store' || parseCacheControl(findHeader(headers, 'cache-control')).has('no-store'),
     mayChangeResource: !isQuery,
     getHeader: (name) => findHeader(headers, name),

@@ -18,9 +18,25 @@ export function isPublic(response: unknown): boolean {
   return directives.has('public') && !directives.has('private') && !isPersonal;
 }
 
+/** For whom an outcome is meant. Requests without credentials may be those of many users, whom a cookie tells apart. */
+export type Scope = 'everybody' | 'user' | 'caller';
+
+export function findScope(outcome: Outcome<unknown>, request: RequestIdentity | undefined): Scope {
+  if (request === undefined) return 'user';
+  const response = getResponse(outcome);
+  if (isPublic(response)) return 'everybody';
+  return request.credentials === '' && getHeader(getProperty(response, 'headers'), 'set-cookie') !== undefined
+    ? 'caller'
+    : 'user';
+}
+
+function getResponse(outcome: Outcome<unknown>): unknown {
+  return outcome.ok ? outcome.value : getProperty(outcome.error, 'response');
+}
+
 /** Matches the credentials, and the headers that the response's `Vary` names (RFC 9111, 4.1). */
 export function findAudience(outcome: Outcome<unknown>, original: RequestIdentity | undefined): Audience {
-  const response = outcome.ok ? outcome.value : getProperty(outcome.error, 'response');
+  const response = getResponse(outcome);
   const names =
     getHeader(getProperty(response, 'headers'), 'vary')
       ?.toLowerCase()

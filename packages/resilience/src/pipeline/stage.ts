@@ -1,4 +1,3 @@
-import type { RetryBudget } from '../retry/retry-core.ts';
 import type { Call } from './call.ts';
 
 /** The call proceeds to the next stage. */
@@ -72,7 +71,7 @@ export class FastPath {
   /** Maximum number of calls in flight. */
   limit = Infinity;
   /** The retry budget that each call deposits into. */
-  budget: RetryBudget | null = null;
+  budget: { deposit(): void } | null = null;
   /** Whether the policy must be notified of successes. */
   heedsSuccess = false;
 }

@@ -9,7 +9,7 @@ import {
   withDefaults,
 } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
-import { isSafeMethod } from '../http/client-errors.ts';
+import { isSafeMethod, noteIfUploadFailed } from '../http/client-errors.ts';
 import { copyFetchArguments } from '../http/fetch-arguments.ts';
 import { identifyRequest } from '../http/request-identity.ts';
 import { FailedResponse, getFailedStatus } from '../http/response.ts';
@@ -150,8 +150,14 @@ export class Service<Substitute = never, RequiredOptions extends RunOptionName =
       idempotent: !isSingleAttempt,
       once: isSingleAttempt,
     };
-    const work: Work<Response> = ({ signal }) =>
-      failover?.attempt(signal) ?? this.#fetch(request.input, { ...innerInit, signal });
+    const work: Work<Response> = async ({ signal }) => {
+      try {
+        return await (failover?.attempt(signal) ?? this.#fetch(request.input, { ...innerInit, signal }));
+      } catch (error) {
+        noteIfUploadFailed(error, innerInit);
+        throw error;
+      }
+    };
     try {
       return await this.run(work, ...([options] as unknown as RunOptionsArgs<RequiredOptions>));
     } catch (error) {

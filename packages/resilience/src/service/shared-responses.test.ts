@@ -48,6 +48,7 @@ const PAIRS: [string, ServiceInit, ServiceInit, boolean][] = [
   ['two cookies', { headers: { cookie: 'ann' } }, { headers: { cookie: 'bob' } }, false],
   ['a user and a guest', { headers: { Authorization: 'ann' } }, {}, false],
   ['a guest and a user', {}, { headers: { authorization: 'bob' } }, false],
+  ['two redirect modes', { redirect: 'manual' }, {}, false],
   ['a HEAD and a GET', { method: 'HEAD' }, {}, false],
   ['a GET and a POST', {}, { method: 'POST' }, false],
   ['a POST and a GET', { method: 'POST' }, {}, false],
@@ -271,11 +272,12 @@ describe('two users', () => {
     const caching = setUp();
     await caching.ask(reply(), ann);
     const merging = setUp(coalesce);
+    await merging.ask(ok('so far public', PUBLIC), ann);
     const [, merged] = await Promise.all([merging.ask(reply(), ann), merging.askInOutage(bob)]);
     expect([await caching.askInOutage(bob), merged]).toEqual([expected, expected]);
   });
 
-  test('each keep their own stale response, and stop waiting for each other', async () => {
+  test('each keep their own stale response, and do not wait for each other', async () => {
     const { ask, askInOutage } = setUp(staleCache, coalesce);
     await Promise.all([ask(ok('ann'), ann), ask(ok('bob'), bob)]);
     expect(await askInOutage(ann)).toBe('200 ann');
@@ -298,11 +300,21 @@ describe('two users', () => {
 
 test('a stale response is marked, and lacks the fields that no-cache names', async () => {
   const { clock, shop, ask } = setUp();
-  await ask(ok('old', { age: '2', 'cache-control': 'no-cache="set-cookie"', 'set-cookie': 'a=1' }));
+  await ask(ok('old', { age: '2', 'cache-control': 'no-cache="x-a"', 'x-a': '1', 'set-cookie': 'a=1' }));
   await clock.advance('5s');
   const { headers, degraded } = (await shop.fetch('http://shop/', {
     key: 'a',
     reply: status(503),
   } as never)) as Response & { degraded: string };
-  expect([headers.get('age'), headers.get('set-cookie'), degraded]).toEqual(['7', null, 'stale']);
+  expect([headers.get('age'), headers.get('set-cookie') ?? headers.get('x-a'), degraded]).toEqual(['7', null, 'stale']);
+});
+
+test('guests each get the response that sets their own cookie', async () => {
+  const { ask, askInOutage } = setUp(staleCache, coalesce);
+  const visit = (name: string) => ask(ok(name, { 'set-cookie': `id=${name}`, 'cache-control': 'private' }));
+  expect([...(await Promise.all(['ann', 'bob'].map(visit))), await askInOutage()]).toEqual([
+    '200 ann',
+    '200 bob',
+    '503',
+  ]);
 });
