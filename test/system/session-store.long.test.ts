@@ -125,6 +125,7 @@ async function logIn(store, ...middleware) {
   app.get('/rename', (request, response, next) => {
     request.session.user = 'bob';
     response.redirect('/user');
+    response.status(200).send('too late');
     if (request.query.goesOn) next();
   });
   app.get('/login', (request, response) => response.end((request.session.user = 'ann')));

@@ -22,15 +22,33 @@ const REPLACED_HEADERS = [
 ];
 
 /** What each session held when a `RegisterStore` was last asked to save it. */
-const savedContents = new WeakMap<object, string>();
+const savedContents = new WeakMap<object, string | null>();
 
 export function noteSave(session: object): void {
   savedContents.set(session, describe(session));
 }
 
-/** Like express-session, ignores the cookie. */
-function describe(session: Partial<Session> | undefined): string {
-  return JSON.stringify({ ...session, cookie: session?.id });
+/** Like express-session, ignores the cookie. Returns null for a session that is no JSON, which express-session reports. */
+function describe(session: Partial<Session> | undefined): string | null {
+  try {
+    return JSON.stringify({ ...session, cookie: session?.id });
+  } catch {
+    return null;
+  }
+}
+
+/** Returns a function that gives the response its present status and headers again. */
+function captureHead(response: ServerResponse): () => void {
+  const { statusCode, statusMessage } = response;
+  const headers = response.getHeaders();
+  return () => {
+    Object.assign(response, { statusCode, statusMessage });
+    for (const name of new Set([...Object.keys(headers), ...response.getHeaderNames()])) {
+      const value = headers[name];
+      if (value === undefined) response.removeHeader(name);
+      else if (value !== response.getHeader(name)) response.setHeader(name, value);
+    }
+  };
 }
 
 /**
@@ -46,7 +64,8 @@ export function saveFirst(request: SessionRequest, response: ServerResponse, nex
   const end = response.end.bind(response);
   const save = (): Promise<unknown> | undefined => {
     const { session, sessionID, sessionStore } = request;
-    if (session && describe(session) !== (savedContents.get(session) ?? initialContent))
+    const content = describe(session);
+    if (session && content !== null && content !== (savedContents.get(session) ?? initialContent))
       return new Promise((resolve) => session.save(resolve));
     // The handler may have begun a save or a logout without waiting for it.
     return (sessionStore as { findPendingWrite?(id: unknown): Promise<unknown> } | undefined)?.findPendingWrite?.(
@@ -57,12 +76,14 @@ export function saveFirst(request: SessionRequest, response: ServerResponse, nex
     response.end = end;
     const saving = save();
     if (saving === undefined) return end(...args);
-    // Later handlers must see that the request is answered.
+    // Later handlers must see that the request is answered, and cannot change the answer.
+    const restoreHead = captureHead(response);
     response.end = () => response;
     Object.defineProperty(response, 'headersSent', { value: true, configurable: true });
     const finish = (error: unknown): void => {
       response.end = end;
       Reflect.deleteProperty(response, 'headersSent');
+      if (!response.headersSent) restoreHead();
       if (!error) return void end(...args);
       if (response.headersSent) response.destroy();
       else for (const name of REPLACED_HEADERS) response.removeHeader(name);
