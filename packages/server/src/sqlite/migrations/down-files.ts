@@ -15,7 +15,7 @@ const TWINS: readonly (readonly [down: RegExp, ...up: string[]])[] = [
 ];
 const VERSION_KEY = /^(\d+)_.*(\.up)\.sql$|^(\d+\.do)\..*|^(v\d[\d._]*?)__.*/;
 /** A name that some tool would not run on the way up. `3_scale_down.sql` is an ordinary name. */
-const DOWN_NAME = /(?:^|\.)(?:down|undo|rollback|revert)\.|^u\d[\d._]*__|^[\d._-]+(?:down|undo|rollback)\.sql$/i;
+const DOWN_NAME = /(?:^|\.)(?:down|undo|rollback|revert)\.|^u\d[\d._]*__/i;
 const DOWN_WORD = /(?<![a-z])(?:down(?:grade)?|undo|rollback|revert|reverse|backward)(?![a-z])/i;
 
 /** Returns a test for whether a path is the down twin of one of `upPaths`. */

@@ -12,6 +12,8 @@ import { assertNoOtherHistory } from './other-tools-history.ts';
 export const DRIZZLE_TABLE = '__drizzle_migrations';
 /** Releases up to 0.4.0 passed over numbered files in silence, and those up to 0.5.0 over stray SQL files. */
 const CHECKED_PREFIXES: Readonly<Record<Unsupported, string>> = { numbered: 'checked:', stray: 'checked-sql:' };
+/** The stray files that those releases skipped. They ran the others. */
+const FORMERLY_SKIPPED = /\/|(?:^|\.)(?:down|rollback)\.sql$|\.undo\.|^U[\d._]+__/i;
 const UNSUPPORTED_KINDS = Object.keys(CHECKED_PREFIXES) as Unsupported[];
 
 interface DrizzleRow {
@@ -108,8 +110,14 @@ function findPassedOver(
   const isUnchecked = ({ name }: FolderMigration): boolean =>
     isRecorded(name) && !isRecorded(toCheckedRecord(kind, name).name);
   const isUnchanged = files.every((file) => file.unsupported || isUnchecked(file));
-  const passed = isUnchanged ? files : files.slice(0, files.findLastIndex(isUnchecked) + 1);
-  return passed.filter(({ unsupported }) => unsupported === kind).map(({ name }) => name);
+  const lastIndex = files.findLastIndex(isUnchecked);
+  // A file without a number, as in a subfolder of seeds, has no place in the order.
+  const isPassed = ({ name }: FolderMigration, index: number): boolean =>
+    isUnchanged || index < lastIndex || (lastIndex >= 0 && /\/\D*$/.test(name));
+  return files
+    .filter((file, index) => file.unsupported === kind && isPassed(file, index))
+    .map(({ name }) => name)
+    .filter((name) => kind !== 'stray' || FORMERLY_SKIPPED.test(name));
 }
 
 function assertClearOrder(pending: readonly FolderMigration[]): void {

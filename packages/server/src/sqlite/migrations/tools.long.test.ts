@@ -238,9 +238,9 @@ it('opens a folder that 0.5.0 has applied, with the SQL files that it skipped or
     ]),
   );
   const files = Object.fromEntries(applied.map((name) => [`${name}.sql`, log(name)]));
-  const folder = writeFiles({ ...files, '2.do.rollback.sql': log('2'), '4_a.sql': log('4') });
+  const folder = writeFiles({ ...files, '2.do.rollback.sql': log('2'), 'seeds/dev.sql': '', '4_undo.sql': log('4') });
   await db.migrateFolder(folder);
-  expect([await readLog(), listWarnings()]).toEqual([[...applied, '4'], ['MigrationSkipped']]);
+  expect([await readLog(), listWarnings()]).toEqual([[...applied, '4'], Array(2).fill('MigrationSkipped')]);
   writeFiles({ '5.do.rollback.sql': '' }, folder);
   await expect(db.migrateFolder(folder)).rejects.toMatchObject(refusalOf('5.do.rollback.sql'));
 });

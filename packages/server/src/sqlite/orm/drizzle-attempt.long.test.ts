@@ -224,6 +224,19 @@ it.each([
     'executes each of a list',
     (tx) => Promise.all([insert(tx, 'a'), insertRaw(tx, 'b')].map((query) => query.execute())),
   ],
+  [
+    'chains inside try',
+    (tx) => {
+      try {
+        return find(tx, 'a')
+          .get()
+          .then(() => insert(tx, 'a'))
+          .then(() => insert(tx, 'b'));
+      } catch {
+        return null;
+      }
+    },
+  ],
   ['chains each of a list', (tx) => Promise.all([insertRaw(tx, 'a'), insertRaw(tx, 'b')].map((each) => each.then()))],
   [
     'chains after a missing row',

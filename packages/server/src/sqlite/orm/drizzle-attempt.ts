@@ -21,6 +21,8 @@ import { finishTransaction } from './transaction.ts';
 const MAX_UNAWAITED = 100_000;
 /** The source of a function that has no result, because its body is a block without `return`. */
 const PROCEDURE = /^[\w\s$(),]*(?:=>\s*)?\{(?!.*(?:\breturn\b|\[native code\]))/s;
+/** Source that treats a result as a promise. On a missing row it would throw, and might catch that error itself. */
+const CHAINED_RESULT = /\.(?:get|transaction)\([^;]*\)\s*\??\.(?:then|catch|finally)\(/;
 
 type Callback = (...args: never[]) => unknown;
 
@@ -162,7 +164,8 @@ export class Attempt {
   }
 
   #observe(callback: Callback, args: unknown[]): unknown {
-    const assumesAsync = this.#asyncBySource.get(String(callback));
+    const source = String(callback);
+    const assumesAsync = this.#asyncBySource.get(source) ?? (CHAINED_RESULT.test(source) || undefined);
     const invocation: Invocation = {
       callback,
       assumesAsync,

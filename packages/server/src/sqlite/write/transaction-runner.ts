@@ -68,7 +68,7 @@ export class TransactionRunner {
       scope.end();
       if (call.args !== null) result = copyResult(result);
       // A statement that lacks an `await`, as in `forEach(async …)`, comes now and prevents the commit.
-      await new Promise<void>(afterMicrotasks);
+      await new Promise<void>((resolve) => afterMicrotasks(() => afterMicrotasks(resolve)));
       return this.#commit(scope, result);
     } catch (error) {
       return this.#rollBack(scope, error);
