@@ -34,9 +34,6 @@ export class HealthProbe {
   #silentSince: Moment;
   /** When the last outage ended. */
   #recoveredAt: Moment | null = null;
-  /** The delay of the previous response. */
-  #lastDelayMs = 0;
-  #hasProbeFailed = false;
   #isRunning = false;
 
   constructor(context: RecipeContext) {
@@ -86,7 +83,6 @@ export class HealthProbe {
         await store.get(key, { timeout: PROBE_INTERVAL_MS });
         this.#onResponse(sentAt);
       } catch {
-        this.#hasProbeFailed = true;
         // `#lastResponse` keeps ageing, so `isStoreReachable` turns false if the failures continue.
       }
     }
@@ -97,12 +93,8 @@ export class HealthProbe {
     const now = new Moment(this.#context.clock);
     const silenceMs = this.#silentSince.elapsedMs();
     if (this.#isInOutage) this.#recoveredAt = now;
-    // An outage says nothing about the usual delay. A delay is usual only if two responses in a row have it.
-    const wasInterrupted = this.#hasProbeFailed || silenceMs >= STALE_AFTER_MS;
-    const delayMs = wasInterrupted ? 0 : Math.max(0, silenceMs - PROBE_INTERVAL_MS);
-    if (!wasInterrupted) this.#delays.addSample(Math.min(delayMs, this.#lastDelayMs));
-    this.#lastDelayMs = delayMs;
-    this.#hasProbeFailed = false;
+    // A long outage or pause says nothing about the usual delay.
+    if (silenceMs < STALE_AFTER_MS) this.#delays.addSample(Math.max(0, silenceMs - PROBE_INTERVAL_MS));
     this.#lastResponse = sentAt;
     this.#silentSince = now;
     this.responseCount++;
