@@ -5,10 +5,10 @@ import { startVirtualStore } from '../testing/virtual-store.ts';
 const SECOND = 1_000;
 
 /** Registers one instance, and follows its service from another process. */
-async function startService() {
+async function startService(options = {}) {
   const { store, client: caller, connect, ...world } = startVirtualStore();
   const instance = connect();
-  const registration = await instance.store.register('api', 'a', '');
+  const registration = await instance.store.register('api', 'a', '', options);
   const seen: { services: ReadonlyMap<string, unknown> & { isOld?: boolean } } = { services: new Map() };
   void (async () => {
     for await (const services of store.follow({ prefix: 'services/api/' })) seen.services = services;
@@ -52,6 +52,21 @@ test('repeated outages of a caller do not keep a dead instance listed', async ()
     await clock.sleep(6 * SECOND);
   }
   expect(seen.services.size).toBe(0);
+});
+
+test.each([4, 5, 6, 8, 20])('outages of 5 s that are %i s apart never drop a live instance', async (gapSeconds) => {
+  const { clock, caller, instance, seen } = await startService({ ttl: '2s' });
+  for (let outage = 0; outage < 10; outage++) {
+    caller.partition();
+    instance.partition();
+    await clock.sleep(5 * SECOND);
+    caller.heal();
+    for (let tenths = 0; tenths < 10 * gapSeconds; tenths++) {
+      if (tenths === 10) instance.heal();
+      await clock.sleep(SECOND / 10);
+      expect(seen.services.size, `after outage ${outage}`).toBe(1);
+    }
+  }
 });
 
 test('an instance that alone loses the cluster is dropped after its ttl, and returns when it reconnects', async () => {

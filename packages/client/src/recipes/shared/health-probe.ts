@@ -10,6 +10,10 @@ const PROBE_INTERVAL_MS = 1.5 * FAILOVER_MS;
 const MIN_TOLERATED_DELAY_MS = 1_000;
 /** Leaves room for one probe that times out, and the next. */
 const STALE_AFTER_MS = 3 * PROBE_INTERVAL_MS + MIN_TOLERATED_DELAY_MS;
+/** A wait belongs to the link only if this many responses in a row have it. Otherwise it was an outage. */
+const WAIT_WINDOW = 3;
+/** A timer that is later than this shows a blocked event loop. */
+const BLOCKED_LAG_MS = MIN_TOLERATED_DELAY_MS / 4;
 /** The time for two elections with the default settings. */
 const ELECTION_MS = 4_000;
 /** How long services get to register again after an outage. Both their connection and their request back off. */
@@ -28,6 +32,8 @@ export class HealthProbe {
   readonly #refCounts = new Map<string, number>();
   /** How much later than `PROBE_INTERVAL_MS` one response follows another, because of the link and the event loop. */
   readonly #delays = new RoundTripEstimator();
+  /** The delays of the last responses, without the lag of the probe's timer. */
+  #recentWaitsMs = Array<number>(WAIT_WINDOW).fill(0);
   /** When the last answered probe was sent. */
   #lastResponse: Moment;
   /** When the last response arrived. */
@@ -75,13 +81,15 @@ export class HealthProbe {
     this.#isRunning = true;
     this.#silentSince = new Moment(clock);
     for (;;) {
+      const sleptAt = new Moment(clock);
       await clock.sleep(PROBE_INTERVAL_MS, closeSignal, true);
+      const lagMs = Math.max(0, sleptAt.elapsedMs() - PROBE_INTERVAL_MS);
       const [key] = this.#refCounts.keys();
       if (key === undefined || closeSignal.aborted) break;
       const sentAt = new Moment(clock);
       try {
         await store.get(key, { timeout: PROBE_INTERVAL_MS });
-        this.#onResponse(sentAt);
+        this.#onResponse(sentAt, lagMs);
       } catch {
         // `#lastResponse` keeps ageing, so `isStoreReachable` turns false if the failures continue.
       }
@@ -89,14 +97,20 @@ export class HealthProbe {
     this.#isRunning = false;
   }
 
-  #onResponse(sentAt: Moment): void {
+  #onResponse(sentAt: Moment, lagMs: number): void {
     const now = new Moment(this.#context.clock);
     const silenceMs = this.#silentSince.elapsedMs();
     if (this.#isInOutage) this.#recoveredAt = now;
     // A long outage or pause says nothing about the usual delay.
-    if (silenceMs < STALE_AFTER_MS) this.#delays.addSample(Math.max(0, silenceMs - PROBE_INTERVAL_MS));
+    if (silenceMs < STALE_AFTER_MS) this.#learnDelay(lagMs, Math.max(0, silenceMs - PROBE_INTERVAL_MS - lagMs));
     this.#lastResponse = sentAt;
     this.#silentSince = now;
     this.responseCount++;
+  }
+
+  /** No outage makes a timer late. A blocked event loop does, and its waits count however irregular they are. */
+  #learnDelay(lagMs: number, waitMs: number): void {
+    this.#recentWaitsMs = [...this.#recentWaitsMs.slice(1), waitMs];
+    this.#delays.addSample(lagMs + (lagMs > BLOCKED_LAG_MS ? waitMs : Math.min(...this.#recentWaitsMs)));
   }
 }
