@@ -1,5 +1,6 @@
 /** The store for express-session on one member. The clock of the test is that of both the member and the web process. */
 import { once } from 'node:events';
+import { ServerResponse } from 'node:http';
 import { ClientError } from '@polder/client';
 import { RegisterStore, saveFirst } from '@polder/client/express-session';
 import { startCluster } from '@polder/server';
@@ -253,6 +254,34 @@ test('with saveFirst, a redirect follows the save, and a failed save is an error
   const set = vi.spyOn(store, 'set').mockImplementation((...args) => otherProcess.set(...args));
   set.mockImplementationOnce((_id, _session, callback) => callback({ code: 'NoSpace' }));
   expect([await visit('/rename'), await visit('/rename?goesOn=1')]).toEqual(['500 NoSpace', 'bob']);
+});
+
+test.each([
+  ['its own save', (request) => request.session, 'failed'],
+  ["a parallel request's save", () => create('bob'), 'sent'],
+])('saveFirst waits for %s, and reports only its own failure', async (_, getSaved, expected) => {
+  const store = new RegisterStore(intercept(() => Promise.reject(new ClientError('NoSpace', 'notApplied', 'Full.'))));
+  const request = { session: create('ann'), sessionID: 'a', sessionStore: store };
+  const { promise, resolve } = Promise.withResolvers();
+  const response = Object.assign(new ServerResponse({}), { end: () => resolve('sent') });
+  saveFirst(request, response, (error) => error && resolve('failed'));
+  void store.set('a', getSaved(request));
+  response.end();
+  expect(await promise).toBe(expected);
+});
+
+test('saveFirst leaves a failed save to the handler that has waited for it', async () => {
+  const full = () => Promise.reject(new ClientError('NoSpace', 'notApplied', 'Full.'));
+  const { visit } = await logIn(new RegisterStore(intercept((send) => send(), full)), saveFirst);
+  expect(await visit('/buy')).toBe('');
+});
+
+test('a logout that cannot be repeated causes a warning', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  const faults = ['NoSpace', 'Closed'].map((code) => () => Promise.reject(new ClientError(code, 'notApplied', code)));
+  await new RegisterStore(intercept(...faults)).destroy('a');
+  await vi.waitFor(() => expect(warn).toHaveBeenCalledWith(expect.any(String), { code: 'LogoutNotRepeated' }), 60_000);
 });
 
 test('most touches write nothing, and a session still lasts as long as its cookie', async () => {

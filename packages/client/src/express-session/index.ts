@@ -102,7 +102,7 @@ export class RegisterStore extends expressSession.Store {
 
   get(id: string, callback?: Callback<SessionData | null>): Promise<SessionData | null> {
     return this.#run('get', id, callback, async (call) => {
-      const { save, endsAtMs } = await call.load(id);
+      const { save, endsAtMs } = await call.load(id, true);
       if (save === null || endsAtMs <= Date.now() || this.#pendingLogouts.has(id)) return null;
       // A touch does not rewrite the cookie, and a later save takes its deadline from it.
       const { cookie } = save.data as { cookie?: { expires?: unknown } };
@@ -116,12 +116,9 @@ export class RegisterStore extends expressSession.Store {
   /** Stores nothing if the session was destroyed, or has reached `maxLifetime`. A new use of such an ID is reported. */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
     // The caller may change the session as soon as this method has returned.
-    const snapshot = (async (): Promise<object> => {
-      noteSave(session);
-      return JSON.parse(JSON.stringify(session));
-    })();
+    const snapshot = (async (): Promise<object> => JSON.parse(JSON.stringify(session)))();
     snapshot.catch(() => undefined);
-    return this.#run('set', id, callback, async (call) => {
+    const result = this.#run('set', id, undefined, async (call) => {
       const data = await snapshot;
       const origin = this.#origins.get(session);
       const saved = this.#pendingLogouts.has(id) ? null : await call.save(id, data, this.#getTtlMs(session), origin);
@@ -129,6 +126,9 @@ export class RegisterStore extends expressSession.Store {
       // A plain object may be a template for many IDs.
       else if (saved !== null && (origin !== undefined || 'save' in session)) this.#origins.set(session, saved);
     });
+    if (Object(session) === session) noteSave(session, result);
+    // The callback may end the response, so `saveFirst` must learn of the result before it.
+    return withCallback(result, callback);
   }
 
   override touch(id: string, session: SessionData, callback?: Callback): Promise<void> {
@@ -207,12 +207,7 @@ export class RegisterStore extends expressSession.Store {
       const ended: Promise<unknown> = result.then(finish, finish);
       this.#pendingWrites.set(id, ended);
     }
-    // This also handles the rejection if there is no callback, as in `request.session.destroy()`.
-    result.then(
-      (value) => callback?.(null, value),
-      (error: unknown) => callback?.(error),
-    );
-    return result;
+    return withCallback(result, callback);
   }
 
   /**
@@ -250,6 +245,15 @@ export class RegisterStore extends expressSession.Store {
       `The cookie's maxAge is ${originalMaxAge ?? maxAgeMs} ms, but every session ends after ${maxLifetimeMs} ms. Raise the option maxLifetime of RegisterStore.`,
     );
   }
+}
+
+/** Also handles the rejection if there is no callback, as in `request.session.destroy()`. */
+function withCallback<Value>(result: Promise<Value>, callback: Callback<Value> | undefined): Promise<Value> {
+  result.then(
+    (value) => callback?.(null, value),
+    (error: unknown) => callback?.(error),
+  );
+  return result;
 }
 
 /** A session of express-session may come from a slow request, whose save must not fail. Anything else is a new use. */

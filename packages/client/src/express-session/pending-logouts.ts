@@ -9,6 +9,7 @@ const MAX_IDS = 100_000;
 export class PendingLogouts {
   readonly #ids = new Set<string>();
   readonly #createCall: () => Promise<SessionCall>;
+  #hasWarned = false;
 
   constructor(createCall: () => Promise<SessionCall>) {
     this.#createCall = createCall;
@@ -21,9 +22,21 @@ export class PendingLogouts {
   add(id: string): void {
     if (this.#ids.size === 0) this.#schedule();
     if (this.#ids.size < MAX_IDS) this.#ids.add(id);
+    else this.#warn(`${MAX_IDS} others are waiting`);
+  }
+
+  /** Warns once in each round. The ID is a secret, so the warning omits it. */
+  #warn(reason: string): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    const problem = `A logout that no majority has stored is no longer repeated (${reason})`;
+    process.emitWarning(`${problem}. If a member is lost, call clear() to end all sessions.`, {
+      code: 'LogoutNotRepeated',
+    });
   }
 
   #schedule(): void {
+    this.#hasWarned = false;
     setTimeout(() => void this.#repeat(), RETRY_MS).unref();
   }
 
@@ -36,6 +49,7 @@ export class PendingLogouts {
         if (call.unsafeLogouts.length > 0) return this.#schedule();
       } catch (error) {
         if (error instanceof ClientError && isTransient(error)) return this.#schedule();
+        this.#warn(String(error));
       }
       this.#ids.delete(id);
     }

@@ -21,11 +21,20 @@ const REPLACED_HEADERS = [
   'etag',
 ];
 
-/** What each session held when a `RegisterStore` was last asked to save it. */
-const savedContents = new WeakMap<object, string | null>();
+interface Save {
+  readonly content: string | null;
+  /** Undefined once the save has ended. The handler has then had its chance to deal with an error. */
+  pending: Promise<void> | undefined;
+}
 
-export function noteSave(session: object): void {
-  savedContents.set(session, describe(session));
+/** By session, the last save that a `RegisterStore` was asked for. */
+const lastSaves = new WeakMap<object, Save>();
+
+export function noteSave(session: object, pending: Promise<void>): void {
+  const save: Save = { content: describe(session), pending };
+  const finish = (): undefined => (save.pending = undefined);
+  pending.then(finish, finish);
+  lastSaves.set(session, save);
 }
 
 /** Like express-session, ignores the cookie. Returns null for a session that is no JSON, which express-session reports. */
@@ -65,12 +74,15 @@ export function saveFirst(request: SessionRequest, response: ServerResponse, nex
   const save = (): Promise<unknown> | undefined => {
     const { session, sessionID, sessionStore } = request;
     const content = describe(session);
-    if (session && content !== null && content !== (savedContents.get(session) ?? initialContent))
+    const lastSave = session && lastSaves.get(session);
+    if (session && content !== null && content !== (lastSave?.content ?? initialContent))
       return new Promise((resolve) => session.save(resolve));
     // The handler may have begun a save or a logout without waiting for it.
-    return (sessionStore as { findPendingWrite?(id: unknown): Promise<unknown> } | undefined)?.findPendingWrite?.(
-      sessionID,
-    );
+    if (lastSave?.pending !== undefined) return lastSave.pending;
+    const store = sessionStore as { findPendingWrite?(id: unknown): Promise<unknown> | undefined } | undefined;
+    const write = store?.findPendingWrite?.(sessionID);
+    // Unless this request has ended its session, the error may be that of a parallel request.
+    return session ? write?.then(() => undefined) : write;
   };
   response.end = ((...args: Parameters<typeof end>) => {
     response.end = end;

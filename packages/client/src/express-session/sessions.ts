@@ -36,7 +36,7 @@ export class SessionCall {
   readonly unsafeLogouts: string[] = [];
   readonly #registers: Registers;
   /** Its token orders the call's writes after what the call has read, even at a member with a slower clock. */
-  readonly #session: RegisterSession;
+  #lazySession: RegisterSession | undefined;
   readonly #settings: SessionSettings;
   readonly #note = ({ isDegraded }: RegisterResult): void => {
     this.isDegraded ||= isDegraded;
@@ -44,12 +44,17 @@ export class SessionCall {
 
   constructor(registers: Registers, settings: SessionSettings) {
     this.#registers = registers;
-    this.#session = registers.session();
     this.#settings = settings;
   }
 
-  async load(id: string): Promise<StoredSession> {
-    for await (const stored of this.#list(this.#session, sessionPrefix(this.#settings.prefix, id))) return stored;
+  get #session(): RegisterSession {
+    return (this.#lazySession ??= this.#registers.session());
+  }
+
+  /** A call that only reads needs no token, and saves its cost. */
+  async load(id: string, isReadOnly = false): Promise<StoredSession> {
+    const source = isReadOnly ? this.#registers : this.#session;
+    for await (const stored of this.#list(source, sessionPrefix(this.#settings.prefix, id))) return stored;
     return new StoredSession(id);
   }
 
