@@ -234,6 +234,7 @@ export class BreakerCore {
 
   /** @internal Replaces a success that was recorded in `epoch` with a failure. By default, that is the latest. */
   reviseSuccess(now: number, epoch: number, position = this.#runs.position - this.#runs.current): void {
+    this.#lastFailureMs = now;
     if (this.#state !== 'closed' || epoch !== this.#epoch) return;
     const runLength = this.#runs.revise(position);
     this.#updateFastPath();

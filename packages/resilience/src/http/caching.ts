@@ -55,7 +55,13 @@ export function record(value: unknown): Replay | Recording {
   if (!isUnreadResponse(value)) return () => value;
   const shared = new SharedResponse(value);
   const replay = shared.buffer().then(() => (shared.bytes ? createReplay(shared.createResponse, shared.bytes) : null));
-  return { replay, canStream: shared.canStream, copy: () => shared.copy() };
+  return { replay, canStream: shared.canStream, copy: () => addOwnFields(shared.copy(), value as object) };
+}
+
+/** Keeps what a wrapper of `fetch` has added. It may describe the request, so only the same caller gets it. */
+function addOwnFields(copy: object, original: object): object {
+  for (const name of Object.keys(original)) if (!(name in copy)) Reflect.set(copy, name, Reflect.get(original, name));
+  return copy;
 }
 
 function createReplay(createResponse: CreateResponse, bytes: ArrayBufferLike | null): Replay {
@@ -87,20 +93,18 @@ export function decideCacheAction(value: unknown, request: RequestIdentity | und
   const validator = getHeader(headers, 'etag') ?? getHeader(headers, 'last-modified');
   if (status === 304) return { type: 'confirm', validator };
   if (!REPRESENTING_STATUSES.has(status)) return { type: 'none' };
-  const usableForMs = getUsableForMs(headers);
+  const directives = parseCacheControl(getHeader(headers, 'cache-control'));
+  const usableForMs = getUsableForMs(headers, directives);
   // Only a `Response` can be copied without some of its fields.
   const hasUncachedField = !isResponse(value) && listUncachedFields(headers).some((name) => name in asFields(headers));
-  const isForOneGuest =
-    findScope({ ok: true, value }, request) === 'caller' &&
-    parseCacheControl(getHeader(headers, 'cache-control')).has('private');
+  const isForOneGuest = directives.has('private') && findScope({ ok: true, value }, request) === 'caller';
   if (request?.forbidsStoring || isForOneGuest || usableForMs <= 0 || hasUncachedField || !audience(request))
     return { type: 'discard' };
   return { type: 'store', limits: { usableForMs, audience, validator }, isPublic: isPublic(value) };
 }
 
 /** Without a directive, the cache's own `maxAge` decides, as the configuration that RFC 9111, 4.2.4 allows for. */
-function getUsableForMs(headers: unknown): number {
-  const directives = parseCacheControl(getHeader(headers, 'cache-control'));
+function getUsableForMs(headers: unknown, directives: ReadonlyMap<string, string>): number {
   // With an argument, `no-cache` concerns only the header fields that it names.
   if (directives.has('no-store') || directives.get('no-cache') === '') return 0;
   const lifetimeMs = directives.has('max-age') ? parseSecondsToMs(directives.get('max-age')) : measureExpires(headers);

@@ -1,4 +1,5 @@
 /** Recognizes the responses of HTTP clients, and discards unread ones. */
+import { asFields } from '../base/fields.ts';
 import type { GiveUpReason, Outcome } from '../base/outcome.ts';
 
 /**
@@ -35,9 +36,9 @@ export function isUnreadResponse(value: unknown): boolean {
  * either the outcome's value or a property of an HTTP client's error.
  */
 export function releaseResponse(outcome: Outcome<unknown>): void {
-  const response = outcome.ok ? outcome.value : getProperty(outcome.error, 'response');
-  if (isResponse(response)) return releaseBody(getProperty(response, 'body'));
-  for (const body of [response, getProperty(response, 'body'), getProperty(response, 'data')]) releaseBody(body);
+  const response = getResponse(outcome);
+  if (isResponse(response)) return releaseBody(asFields(response)['body']);
+  for (const body of [response, asFields(response)['body'], asFields(response)['data']]) releaseBody(body);
 }
 
 export function releaseBody(body: unknown): void {
@@ -52,8 +53,8 @@ export function releaseBody(body: unknown): void {
   }
 }
 
-export function getProperty(subject: unknown, name: string): unknown {
-  return typeof subject === 'object' && subject !== null ? (subject as Record<string, unknown>)[name] : undefined;
+export function getResponse(outcome: Outcome<unknown>): unknown {
+  return outcome.ok ? outcome.value : asFields(outcome.error)['response'];
 }
 
 /** Wraps a response that counts as a failure. The caller still gets the response if no attempt succeeds. */
@@ -87,8 +88,8 @@ export function findBodyStream(result: unknown): object | null {
   const body = getOriginalBody(result);
   // The body of node-fetch is a duplex stream, and reading its `data` prints a warning.
   if (isResponse(result))
-    return getProperty(body, 'pipe') !== undefined || isReadOnlyStream(body) ? (body as object) : null;
-  return [result, body, getProperty(result, 'data')].find(isReadOnlyStream) ?? null;
+    return asFields(body)['pipe'] !== undefined || isReadOnlyStream(body) ? (body as object) : null;
+  return [result, body, asFields(result)['data']].find(isReadOnlyStream) ?? null;
 }
 
 function isReadOnlyStream(value: unknown): value is object {

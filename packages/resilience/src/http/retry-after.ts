@@ -1,3 +1,4 @@
+import { causeChain } from '../base/fields.ts';
 import { checkOutcome } from '../base/options.ts';
 import { isResilienceError, type Outcome } from '../base/outcome.ts';
 import type { Platform } from '../runtime/runtime.ts';
@@ -15,18 +16,13 @@ export function retryAfterOf(
   platform: Pick<Platform, 'unixMs'> = systemRuntime.platform,
 ): number | undefined {
   checkOutcome(outcome, 'retryAfterOf');
-  let subject = outcome.ok ? outcome.value : outcome.error;
   // Applications often wrap their HTTP client's errors, so follow the cause chain.
-  for (let depth = 0; depth < MAX_CAUSE_DEPTH; depth++) {
+  for (const subject of outcome.ok ? [outcome.value] : causeChain(outcome.error)) {
     const afterMs = readRetryAfter(subject, platform);
-    const cause = outcome.ok ? undefined : (subject as { cause?: unknown } | null | undefined)?.cause;
-    if (afterMs !== undefined || cause === undefined) return afterMs;
-    subject = cause;
+    if (afterMs !== undefined) return afterMs;
   }
   return undefined;
 }
-
-const MAX_CAUSE_DEPTH = 10;
 
 function readRetryAfter(subject: unknown, platform: Pick<Platform, 'unixMs'>): number | undefined {
   if (isResilienceError(subject)) return subject.retryAfterMs;

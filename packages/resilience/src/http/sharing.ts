@@ -1,9 +1,10 @@
 /** Decides whether the outcome of one request may answer another, and gives each caller its own copy. */
+import { asFields } from '../base/fields.ts';
 import type { Outcome } from '../base/outcome.ts';
 import type { Platform } from '../runtime/runtime.ts';
 import { getHeader, parseCacheControl } from './headers.ts';
 import type { RequestIdentity } from './request-identity.ts';
-import { FailedResponse, getProperty, isUnreadResponse } from './response.ts';
+import { FailedResponse, getResponse, isUnreadResponse } from './response.ts';
 import { SharedResponse } from './shared-response.ts';
 import { STREAM_AFTER_MS } from './watched-body.ts';
 
@@ -12,9 +13,9 @@ export type Audience = (request: RequestIdentity | undefined) => boolean;
 
 /** Whether all users may get the response. A redirect may have chosen it for one user, and a cookie is one user's. */
 export function isPublic(response: unknown): boolean {
-  const headers = getProperty(response, 'headers');
+  const headers = asFields(response)['headers'];
   const directives = parseCacheControl(getHeader(headers, 'cache-control'));
-  const isPersonal = getProperty(response, 'redirected') === true || getHeader(headers, 'set-cookie') !== undefined;
+  const isPersonal = asFields(response)['redirected'] === true || getHeader(headers, 'set-cookie') !== undefined;
   return directives.has('public') && !directives.has('private') && !isPersonal;
 }
 
@@ -25,20 +26,16 @@ export function findScope(outcome: Outcome<unknown>, request: RequestIdentity | 
   if (request === undefined) return 'user';
   const response = getResponse(outcome);
   if (isPublic(response)) return 'everybody';
-  return request.credentials === '' && getHeader(getProperty(response, 'headers'), 'set-cookie') !== undefined
+  return request.credentials === '' && getHeader(asFields(response)['headers'], 'set-cookie') !== undefined
     ? 'caller'
     : 'user';
-}
-
-function getResponse(outcome: Outcome<unknown>): unknown {
-  return outcome.ok ? outcome.value : getProperty(outcome.error, 'response');
 }
 
 /** Matches the credentials, and the headers that the response's `Vary` names (RFC 9111, 4.1). */
 export function findAudience(outcome: Outcome<unknown>, original: RequestIdentity | undefined): Audience {
   const response = getResponse(outcome);
   const names =
-    getHeader(getProperty(response, 'headers'), 'vary')
+    getHeader(asFields(response)['headers'], 'vary')
       ?.toLowerCase()
       .match(/[^\s,]+/g) ?? [];
   const isForAll = isPublic(response);

@@ -231,10 +231,10 @@ export class Call {
   }
 
   /**
-   * Reports how the rest of a successful result ends. Returns null if there is no rest. `isRevision` marks a failure
-   * after a presumed success. The listener must not reference the call.
+   * Reports how the rest of a successful result ends. Returns null if there is no rest. A failure may follow a
+   * presumed success. The listener must not reference the call.
    */
-  onResultEnd(listener: (failure: BodyFailure | null, isRevision: boolean) => void): PendingResult | null {
+  onResultEnd(listener: (failure: BodyFailure | null) => void): PendingResult | null {
     const body = this.watchBody();
     if (body === null) return null;
     const { runtime } = this;

@@ -318,3 +318,15 @@ test('guests each get the response that sets their own cookie', async () => {
     '503',
   ]);
 });
+
+test('the fields that a wrapper of fetch has added reach their own caller, and no later one', async () => {
+  const { clock, shop } = setUp();
+  const readTraceId = async (reply: Response) => {
+    const response = (await shop.fetch('http://shop/', { key: 'a', reply } as never)) as Response;
+    expect(await response.text()).toBe('old');
+    await clock.settle();
+    return Reflect.get(response, 'traceId');
+  };
+  for (const traceId of [1, 2]) expect(await readTraceId(Object.assign(ok('old'), { traceId }))).toBe(traceId);
+  expect(await readTraceId(status(503))).toBeUndefined();
+});
