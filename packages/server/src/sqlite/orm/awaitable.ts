@@ -23,3 +23,34 @@ export function copyPlain(awaitable: object): object {
   for (const method of PROMISE_METHODS) delete properties[method];
   return Object.defineProperties({}, properties);
 }
+
+export interface PromiseObserver {
+  /** Called for each read of a property that no promise has. */
+  onColumnRead(name: string): void;
+  /** `isReturned` means that its only use so far is to resolve another promise, as `return` does in an async function. */
+  onUse(isReturned: boolean): void;
+}
+
+/**
+ * Returns a promise that reports how it is used. ECMAScript defines the difference: `await` first reads a promise's
+ * `constructor` (PromiseResolve), and `return` reads only `then`, which it calls later (NewPromiseResolveThenableJob).
+ */
+export function observePromise(promise: Promise<unknown>, observer: PromiseObserver): object {
+  let isOnlyReturned = true;
+  const get = (target: object, key: string | symbol): unknown => {
+    if (key === 'constructor') {
+      isOnlyReturned = false;
+      // With `Promise`, `await` would bypass `then`.
+      return Object;
+    }
+    if (typeof key === 'string' && !(key in target)) observer.onColumnRead(key);
+    if (!PROMISE_METHODS.includes(key as 'then')) return Reflect.get(target, key);
+    let isLater = false;
+    queueMicrotask(() => (isLater = true));
+    return (...handlers: []) => {
+      observer.onUse((isOnlyReturned &&= isLater));
+      return promise[key as 'then'](...handlers);
+    };
+  };
+  return Object.setPrototypeOf(Promise.resolve(), new Proxy(Object.create(Promise.prototype) as object, { get }));
+}

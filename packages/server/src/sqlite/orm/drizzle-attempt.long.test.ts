@@ -138,6 +138,20 @@ it('the results of synchronous code stay usable after the commit', async () => {
 it.each([
   ['is synchronous', (tx) => find(tx, 'a').get() ?? insertRaw(tx, 'a')],
   ['calls an async function', async (tx) => (await find(tx, 'a').get()) ?? (await insertRaw(tx, 'a'))],
+  ['returns an awaited missing row', async (tx) => (await insert(tx, 'a'), await find(tx, 'b').get())],
+  [
+    'chains a missing row',
+    async (tx) => (
+      await insert(tx, 'a'),
+      find(tx, 'b')
+        .get()
+        .then((row) => row?.id)
+    ),
+  ],
+  [
+    'gets a missing row from a helper',
+    async (tx) => void ((await (async () => find(tx, 'a').get())()) ?? (await insert(tx, 'a'))),
+  ],
   ['chains raw SQL', (tx) => insertRaw(tx, 'a').then(() => find(tx, 'b').get())],
   ['passes raw SQL to Promise.all', (tx) => Promise.all([insertRaw(tx, 'a'), tx.run(sql`select 1`)])],
   [
@@ -170,6 +184,18 @@ it.each([
   const nested = orm.transaction(async (tx) => await tx.transaction((inner) => getOrCreate(inner, ['b'])));
   expect(await nested).toEqual({ id: 5, name: 'b' });
   expect(await readNames(orm)).toEqual([null, 'a', null, null, 'b']);
+});
+
+it('an async callback without any await may return a row if it exists, and otherwise create it', async () => {
+  const orm = await start();
+  const getOrCreate = async (tx, name) => {
+    insert(tx, null).run();
+    return find(tx, name).get() || find(tx, name.toUpperCase()).get() || insert(tx, name).returning().get();
+  };
+  const named = orm.namedTransaction('getOrCreate', getOrCreate);
+  expect([await named('a'), await named('a')]).toEqual(Array(2).fill({ id: 2, name: 'a' }));
+  expect(await orm.transaction(async (tx) => (insert(tx, 'b').run(), find(tx, 'c').get()))).toBeUndefined();
+  expect(await readNames(orm)).toEqual([null, 'a', null, 'b']);
 });
 
 it('a nested synchronous transaction has run before the code that follows it', async () => {

@@ -13,7 +13,7 @@ import { ignoreRejection, isThenable } from '../../embed/state-machine/callbacks
 import type { SQLInputValue, Sql, StatementResult } from '../index.ts';
 import { executeStatement } from '../sql/execute.ts';
 import { afterMicrotasks } from '../write/transaction-runner.ts';
-import { canMakeAwaitable, copyPlain, makeAwaitable } from './awaitable.ts';
+import { canMakeAwaitable, copyPlain, makeAwaitable, observePromise } from './awaitable.ts';
 import { Savepoints } from './savepoints.ts';
 import { finishTransaction } from './transaction.ts';
 
@@ -43,25 +43,31 @@ interface Invocation {
   dependsOnStyle: boolean;
 }
 
-/** Repeats `run` until every callback has run in its own style. Each callback causes at most one repetition. */
+/** Repeats `run` until every callback has run in its own style. Each callback or query causes at most one repetition. */
 export async function runAttempts(sql: Sql, run: (attempt: Attempt) => unknown): Promise<unknown> {
   const asyncBySource = new Map<string, boolean>();
   let firstError: Error | undefined;
+  const plainQueries = new Set<number>();
   sql.prepare('savepoint polder_attempt').run();
   for (;;) {
-    const attempt = new Attempt(sql, asyncBySource);
+    const attempt = new Attempt(sql, asyncBySource, plainQueries);
     const [outcome] = await Promise.allSettled([(async () => await run(attempt))()]);
     const misjudged = attempt.abandonIfMisjudged();
-    if (misjudged === undefined) return attempt.finish(outcome);
-    if (outcome.status === 'rejected') firstError ??= outcome.reason as Error;
-    const source = String(misjudged.callback);
-    if (asyncBySource.has(source)) throw firstError ?? missingAwaitError('mixes promises with synchronous code');
-    asyncBySource.set(source, misjudged.provedAsync);
+    if (misjudged !== undefined) {
+      if (outcome.status === 'rejected') firstError ??= outcome.reason as Error;
+      const source = String(misjudged.callback);
+      if (asyncBySource.has(source)) throw firstError ?? missingAwaitError('mixes promises with synchronous code');
+      asyncBySource.set(source, misjudged.provedAsync);
+    } else if (attempt.abandonIfMissingRowReturned(outcome)) plainQueries.add(attempt.queryCount);
+    else return attempt.finish(outcome);
     sql.prepare('rollback to polder_attempt').run();
   }
 }
 
 export class Attempt {
+  queryCount = 0;
+  /** The numbers of the queries whose missing row is `undefined` in every style. */
+  readonly #plainQueries: ReadonlySet<number>;
   readonly #sql: Sql;
   readonly #asyncBySource: ReadonlyMap<string, boolean>;
   readonly #savepoints = new Savepoints(async (text, values) =>
@@ -78,8 +84,13 @@ export class Attempt {
   readonly #misjudged: Invocation[] = [];
   #invocation: Invocation | null = null;
   #isAbandoned = false;
+  /** The promise of the last query, if that found no row. */
+  #lastMissingRow: object | null = null;
+  #isMissingRowReturned = false;
+  #hasAwaited = false;
 
-  constructor(sql: Sql, asyncBySource: ReadonlyMap<string, boolean>) {
+  constructor(sql: Sql, asyncBySource: ReadonlyMap<string, boolean>, plainQueries: ReadonlySet<number>) {
+    this.#plainQueries = plainQueries;
     this.#sql = sql;
     this.#asyncBySource = asyncBySource;
   }
@@ -99,6 +110,9 @@ export class Attempt {
     if (this.#isAsync()) this.#onReordered();
     // The style is fixed by now, so the logger may create promises.
     log();
+    this.queryCount++;
+    this.#lastMissingRow = null;
+    this.#isMissingRowReturned = false;
     const subject = `this query: ${text}`;
     if (this.#isAbandoned || this.#savepoints.isBlocked)
       return this.#requireAwait(subject, this.#savepoints.execute(text, values).then(map));
@@ -110,7 +124,8 @@ export class Attempt {
     }
     if (canMakeAwaitable(value)) return this.#toAwaitable(value);
     this.#dependOnStyle();
-    return this.#isAsync() ? this.#requireAwait(subject, Promise.resolve(value)) : value;
+    if (!this.#isAsync() || this.#plainQueries.has(this.queryCount)) return value;
+    return (this.#lastMissingRow = this.#requireAwait(subject, Promise.resolve(value)));
   }
 
   /** Synchronous drivers run raw SQL at once, and asynchronous ones when it is awaited. */
@@ -151,6 +166,15 @@ export class Attempt {
     const misjudged = this.#misjudged.find(({ dependsOnStyle }) => dependsOnStyle);
     this.#isAbandoned = misjudged !== undefined;
     return misjudged;
+  }
+
+  /**
+   * `if (row) return row` without `await` looks just like `return row`, although it took the wrong branch. If that row
+   * is `undefined` instead of a promise, both are right. Code that has awaited a query is not repeated.
+   */
+  abandonIfMissingRowReturned(outcome: PromiseSettledResult<unknown>): boolean {
+    this.#isAbandoned = this.#isMissingRowReturned && outcome.status === 'fulfilled' && outcome.value === undefined;
+    return this.#isAbandoned;
   }
 
   async finish(outcome: PromiseSettledResult<unknown>): Promise<unknown> {
@@ -215,6 +239,7 @@ export class Attempt {
   }
 
   #onAwaited(result: unknown): void {
+    this.#hasAwaited = true;
     if (this.#unawaited.delete(result) && this.#invocation?.assumesAsync) this.#invocation.provedAsync = true;
     const [oldest] = this.#eagerResults.keys();
     if (this.#eagerResults.delete(result) && result !== oldest) this.#onReordered();
@@ -232,18 +257,13 @@ export class Attempt {
   #requireAwait(subject: string, promise: Promise<unknown>, hasNoResult = false): object {
     const createError = (): Error => missingAwaitError(`needs the result of ${subject}`);
     if (this.#unawaited.size >= MAX_UNAWAITED) throw createError();
-    // For a native promise, `await` would bypass `then`. Reading a column of this one is a mistake that no later
-    // `await` makes good.
-    const prototype = new Proxy(Object.create(Promise.prototype) as object, {
-      get: (target, key): unknown => {
-        if (typeof key === 'string' && !(key in target) && this.#unawaited.has(handle))
-          this.#unawaited.set(key, createError);
-        return Reflect.get(target, key);
+    const handle = observePromise(promise, {
+      // Reading a column of a promise is a mistake that no later `await` makes good.
+      onColumnRead: (name) => this.#unawaited.has(handle) && this.#unawaited.set(name, createError),
+      onUse: (isReturned) => {
+        if (handle === this.#lastMissingRow) this.#isMissingRowReturned = isReturned && !this.#hasAwaited;
+        this.#onAwaited(handle);
       },
-    });
-    const handle = makeAwaitable(Object.create(prototype) as object, () => {
-      this.#onAwaited(handle);
-      return promise;
     });
     this.#unawaited.set(handle, createError);
     promise.then(

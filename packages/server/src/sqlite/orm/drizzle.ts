@@ -81,7 +81,7 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
     const settings = toSettings(options);
     const callOptions = options.timeoutMs === undefined ? {} : { timeoutMs: options.timeoutMs };
     const transaction: RunTransaction<Tables> = async (run) =>
-      db[RUN_TRANSACTION](toTransactionFunction(settings, run), callOptions);
+      db[RUN_TRANSACTION](withAttempts(settings, run), callOptions);
     const execute = clusterExecutor(db, callOptions);
     const send: Attempt['query'] = (text, values, map, log) => {
       log();
@@ -122,7 +122,7 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
     run: (tx: DrizzleTransaction<Tables>, ...args: Args) => Result,
     options: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
-    return this.$client.transaction(name, toTransactionFunction(this.#settings, run), options);
+    return this.$client.transaction(name, withAttempts(this.#settings, run), options);
   }
 }
 
@@ -171,7 +171,7 @@ function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOp
   };
 }
 
-function toTransactionFunction<Tables extends Schema, Args extends unknown[], Result>(
+function withAttempts<Tables extends Schema, Args extends unknown[], Result>(
   settings: Settings<Tables>,
   run: (tx: DrizzleTransaction<Tables>, ...args: Args) => Result,
 ): (sql: Sql, ...args: Args) => Promise<Awaited<Result>> {
