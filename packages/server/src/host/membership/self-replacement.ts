@@ -17,7 +17,7 @@ import {
 import { fatalSystemError } from '../../base/system-errors.ts';
 import { raceDeadline } from '../../base/waiting.ts';
 import type { FileDisk } from '../../storage/disk/file-disk.ts';
-import { checkRoom } from '../../storage/disk/free-space.ts';
+import { checkWritable } from '../../storage/disk/free-space.ts';
 import { newDirectoryId, REPLACE_ADVICE } from '../../storage/disk/identity.ts';
 import type { EmbeddedOptions, HostOptions } from '../options.ts';
 import type { AnyRequests } from '../requests.ts';
@@ -137,19 +137,20 @@ export async function startWithReplacement<Options extends Settings & Pick<HostO
     } catch (error) {
       const nextOptions = optionsToRejoin(currentOptions, error);
       if (nextOptions === null) throw error;
-      if (startCount === MAX_STARTS) throw await explainNoProgress(options.dataDirectory, error);
+      if (startCount % MAX_STARTS === 0) await requireRoom(options.dataDirectory);
+      // The disk may have got its room only now, so the first series of starts proves nothing.
+      if (startCount === 2 * MAX_STARTS) throw error;
       currentOptions = nextOptions;
     }
   }
 }
 
 /** Each step of a replacement is recorded in the data directory, so a full disk makes it repeat. */
-async function explainNoProgress(dataDirectory: string | undefined, error: unknown): Promise<unknown> {
+async function requireRoom(dataDirectory: string | undefined): Promise<void> {
   try {
-    if (dataDirectory !== undefined) await checkRoom(dataDirectory, 0);
-    return error;
+    if (dataDirectory !== undefined) await checkWritable(dataDirectory);
   } catch (cause) {
-    return fatalSystemError('This member cannot be replaced', cause);
+    throw fatalSystemError('This member cannot be replaced', cause);
   }
 }
 

@@ -1,5 +1,6 @@
 /** Measures free disk space, and keeps large temporary files from using all of it. */
-import { statfs } from 'node:fs/promises';
+import { rm, statfs, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { PolderError } from '@polder/core';
 
 export interface DiskSpace {
@@ -41,6 +42,17 @@ export async function checkRoom(directory: string, bytes: number, keepsReserve =
     'ENOSPC',
     `ENOSPC: no space left in ${directory} (${space.freeBytes} bytes free, at least ${neededBytes} needed)`,
   );
+}
+
+/** Throws unless a small file can be written. Free space does not show a user's quota, or a lack of inodes. */
+export async function checkWritable(directory: string): Promise<void> {
+  await checkRoom(directory, 0);
+  const path = join(directory, 'write-probe.tmp');
+  try {
+    await writeFile(path, new Uint8Array(4_096), { flush: true });
+  } finally {
+    await rm(path, { force: true });
+  }
 }
 
 /** `checkRoom` for the chunks of one file. It measures rarely on an empty disk, and for each chunk on a nearly full one. */
