@@ -15,7 +15,11 @@ import { Redis } from './queue/redis.ts';
 const USERS = 2_000;
 const CONCURRENCY = 16;
 
-type Report = Record<'polderMs' | 'redisMs', number>;
+/** The rounds that precede each measurement. In the first, V8 is still compiling. */
+const WARM_UP_ROUNDS = { cold: 2, warm: 13 };
+
+/** The times have the order of `WARM_UP_ROUNDS`. */
+type Report = Record<'polderMs' | 'redisMs', number[]>;
 
 export async function benchSessions(_progress: unknown, quick: boolean): Promise<Report> {
   const rounds = quick ? 1 : 5;
@@ -33,7 +37,7 @@ export async function benchSessions(_progress: unknown, quick: boolean): Promise
 }
 
 /** Returns the time per request of the web process and the store's servers. It includes the load's own. */
-async function measure(store: Store, servers: { cpuMs(): number }, rounds: number): Promise<number> {
+async function measure(store: Store, servers: { cpuMs(): number }, rounds: number): Promise<number[]> {
   const app = express();
   app.use(session({ store, secret: 'bench', resave: false, saveUninitialized: false, cookie: { maxAge: 1_800_000 } }));
   if (store instanceof RegisterStore) app.use(saveFirst);
@@ -52,10 +56,15 @@ async function measure(store: Store, servers: { cpuMs(): number }, rounds: numbe
     return (user + system) / 1_000 + servers.cpuMs();
   };
   try {
-    for (const path of ['/login', '/', '/']) await visitAll(path);
-    const startMs = cpuMs();
-    for (let round = 0; round < rounds; round++) await visitAll('/');
-    return (cpuMs() - startMs) / rounds / USERS;
+    await visitAll('/login');
+    const timesMs = [];
+    for (const warmUpRounds of Object.values(WARM_UP_ROUNDS)) {
+      for (let round = 0; round < warmUpRounds; round++) await visitAll('/');
+      const startMs = cpuMs();
+      for (let round = 0; round < rounds; round++) await visitAll('/');
+      timesMs.push((cpuMs() - startMs) / rounds / USERS);
+    }
+    return timesMs;
   } finally {
     server.close();
   }
@@ -81,14 +90,11 @@ async function visit(port: number, path: string, users: Iterable<number>, cookie
 
 export function formatSessions({ polderMs, redisMs }: Report): string {
   return markdownTable(
-    ['', 'Polder, three members', 'connect-redis, one Redis', 'ratio'],
-    [
-      [
-        'processor time per read-only request (ms)',
-        polderMs.toFixed(2),
-        redisMs.toFixed(2),
-        formatQuotient(polderMs, redisMs),
-      ],
-    ],
+    ['CPU per request', 'Polder, ms', 'connect-redis, ms', 'Polder / connect-redis'],
+    Object.keys(WARM_UP_ROUNDS).map((name, index) => [
+      name,
+      ...[polderMs, redisMs].map((timesMs) => timesMs[index]?.toFixed(2) ?? ''),
+      formatQuotient(polderMs[index], redisMs[index]),
+    ]),
   );
 }
