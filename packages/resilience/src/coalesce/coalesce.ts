@@ -1,7 +1,7 @@
 import { withDefaults } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
 import { type RequestIdentity } from '../http/request-identity.ts';
-import { distinguish, findAudience, findScope, type Scope, shareOutcome } from '../http/sharing.ts';
+import { type CopyOutcome, distinguish, findAudience, findScope, type Scope, shareOutcome } from '../http/sharing.ts';
 import { type Call, markAsShared, type Work } from '../pipeline/call.ts';
 import { type Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
@@ -13,7 +13,7 @@ const MAX_SCOPES = 1_000;
 interface Flight {
   readonly outcome: Promise<Outcome<unknown>>;
   /** Resolves with a function that creates each caller's own copy of the outcome. */
-  readonly outcomeFactory: Promise<(signal: AbortSignal) => Outcome<unknown>>;
+  readonly outcomeFactory: Promise<CopyOutcome>;
   readonly callers: Callers;
   /** The request of the caller who started the flight. */
   readonly request: RequestIdentity | undefined;
@@ -103,7 +103,7 @@ export class Coalesce extends Policy<never, 'key'> {
     }
     const copyOutcome = await flight.outcomeFactory;
     if (signal.aborted) return { ok: false, error: signal.reason };
-    return isJoining ? markAsShared({ ...copyOutcome(signal) }) : copyOutcome(signal);
+    return isJoining ? markAsShared({ ...copyOutcome(signal, false) }) : copyOutcome(signal, true);
   }
 
   #learnScope(key: string, outcome: Outcome<unknown>, request: RequestIdentity | undefined): Outcome<unknown> {

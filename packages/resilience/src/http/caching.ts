@@ -55,13 +55,7 @@ export function record(value: unknown): Replay | Recording {
   if (!isUnreadResponse(value)) return () => value;
   const shared = new SharedResponse(value);
   const replay = shared.buffer().then(() => (shared.bytes ? createReplay(shared.createResponse, shared.bytes) : null));
-  return { replay, canStream: shared.canStream, copy: () => addOwnFields(shared.copy(), value as object) };
-}
-
-/** Keeps what a wrapper of `fetch` has added. It may describe the request, so only the same caller gets it. */
-function addOwnFields(copy: object, original: object): object {
-  for (const name of Object.keys(original)) if (!(name in copy)) Reflect.set(copy, name, Reflect.get(original, name));
-  return copy;
+  return { replay, canStream: shared.canStream, copy: () => shared.copyForRequester() };
 }
 
 function createReplay(createResponse: CreateResponse, bytes: ArrayBufferLike | null): Replay {

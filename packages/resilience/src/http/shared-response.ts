@@ -77,6 +77,14 @@ export class SharedResponse {
     );
   }
 
+  /** Also keeps the fields that a wrapper of `fetch` has added. They may describe the request, so no other caller gets them. */
+  copyForRequester(signal?: AbortSignal): object {
+    const copy = this.copy(signal);
+    const original = asFields(this.#response);
+    for (const name of Object.keys(original)) if (!(name in copy)) Reflect.set(copy, name, original[name]);
+    return copy;
+  }
+
   async #readAll(isStopped: () => boolean): Promise<void> {
     const parts: Uint8Array[] = [];
     let length = 0;

@@ -61,14 +61,13 @@ export function distinguish(request: RequestIdentity | undefined): string {
   return parts.every((part) => part === '') ? '' : JSON.stringify(parts);
 }
 
+export type CopyOutcome = (signal: AbortSignal, isRequester: boolean) => Outcome<unknown>;
+
 /**
  * Returns a function that gives each caller the outcome, with its own copy of a response. Unless the body is a stream,
  * it is awaited, so that one that breaks off fails the call.
  */
-export async function shareOutcome(
-  outcome: Outcome<unknown>,
-  platform: Platform,
-): Promise<(signal: AbortSignal) => Outcome<unknown>> {
+export async function shareOutcome(outcome: Outcome<unknown>, platform: Platform): Promise<CopyOutcome> {
   const failure = !outcome.ok && outcome.error instanceof FailedResponse ? outcome.error : null;
   const response = outcome.ok ? outcome.value : failure?.response;
   if (!isUnreadResponse(response)) return () => outcome;
@@ -76,8 +75,10 @@ export async function shareOutcome(
   const timer = platform.schedule(STREAM_AFTER_MS, () => shared.stopBuffering());
   try {
     await shared.buffer();
-    if (failure === null) return (signal) => ({ ...outcome, value: shared.copy(signal) });
-    return (signal) => ({ ok: false, error: failure.withResponse(shared.copy(signal)) });
+    return (signal, isRequester) => {
+      const copy = isRequester ? shared.copyForRequester(signal) : shared.copy(signal);
+      return failure === null ? { ...outcome, value: copy } : { ok: false, error: failure.withResponse(copy) };
+    };
   } catch (error) {
     return () => ({ ok: false, error });
   } finally {

@@ -330,3 +330,16 @@ test('the fields that a wrapper of fetch has added reach their own caller, and n
   for (const traceId of [1, 2]) expect(await readTraceId(Object.assign(ok('old'), { traceId }))).toBe(traceId);
   expect(await readTraceId(status(503))).toBeUndefined();
 });
+
+test.each([200, 503])(
+  'a wrapper’s fields on a shared %i reach only the caller whose request was sent',
+  async (code) => {
+    const { shop } = setUp(coalesce);
+    const reply = Object.assign(new Response('shared', { status: code }), { traceId: 1 });
+    const read = async () => {
+      const response = (await shop.fetch('http://shop/', { key: 'a', reply } as never)) as Response;
+      return `${await response.text()} ${Reflect.get(response, 'traceId')}`;
+    };
+    expect(await Promise.all([read(), read()])).toEqual(['shared 1', 'shared undefined']);
+  },
+);
