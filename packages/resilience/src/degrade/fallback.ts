@@ -1,7 +1,6 @@
 import { checkSyncCallback, formatValue, misconfigured, withDefaults } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
 import { isMaskable } from '../classify/classify.ts';
-import { releaseResponse } from '../http/response.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import {
@@ -96,20 +95,20 @@ class FallbackStage implements Stage {
     call.degraded = 'fallback';
     if (!isPromiseLike(result)) {
       call.reporter.degraded('fallback');
-      call.succeed(replaceResult(outcome, result));
+      call.succeed(replaceResult(call, outcome, result));
       return PROPAGATE;
     }
     call.pending = Promise.resolve(result).then((value) => {
       if (!call.isCancelled) call.reporter.degraded('fallback');
-      return replaceResult(outcome, value);
+      return replaceResult(call, outcome, value);
     });
     return PENDING;
   }
 }
 
 /** Releases the replaced response, unless the fallback returned that same response. */
-function replaceResult(outcome: Outcome<unknown>, value: unknown): unknown {
-  if (outcome.ok && outcome.value !== value) releaseResponse(outcome);
+function replaceResult(call: Call, outcome: Outcome<unknown>, value: unknown): unknown {
+  if (outcome.ok && outcome.value !== value) call.discard(outcome);
   return value;
 }
 

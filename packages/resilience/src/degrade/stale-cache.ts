@@ -3,7 +3,6 @@ import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
 import { classify, isMaskable } from '../classify/classify.ts';
 import { decideCacheAction, findRevoked, type Recording, type Replay, record } from '../http/caching.ts';
 import type { RequestIdentity } from '../http/request-identity.ts';
-import { releaseResponse } from '../http/response.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
 import { ADMITTED, type EnterResult, type LeaveResult, PENDING, PROPAGATE, SlowPathStage } from '../pipeline/stage.ts';
@@ -172,7 +171,7 @@ class StaleCacheStage extends SlowPathStage {
     if (cache.shouldReplace(outcome)) {
       const result = cache.find(cachedCall);
       if (result === undefined) return null;
-      releaseResponse({ ok: true, value: call.value });
+      call.discard({ ok: true, value: call.value });
       call.succeed(cache.serve(call, result));
       return null;
     }

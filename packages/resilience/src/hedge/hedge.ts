@@ -10,7 +10,6 @@ import {
 } from '../base/options.ts';
 import type { Outcome, OutcomePredicate } from '../base/outcome.ts';
 import { claimsNoEffect } from '../classify/service-error.ts';
-import { releaseResponse } from '../http/response.ts';
 import type { Call, Work } from '../pipeline/call.ts';
 import type { Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
@@ -228,7 +227,7 @@ class HedgeRace {
     }
     if (this.#firstFailure === null || (hadNoEffect(this.#firstFailure) && !hadNoEffect(attempt)))
       this.#firstFailure = attempt;
-    else releaseResponse(attempt.outcome);
+    else this.#call.discard(attempt.outcome);
     // A failure does not trigger a hedge: retrying after a failure is the retry policy's job.
     if (this.#runningCount === 0) this.#finish(this.#firstFailure);
   }
@@ -239,7 +238,7 @@ class HedgeRace {
   #finish(winner: FinishedAttempt): void {
     this.#finished = true;
     const failure = this.#firstFailure;
-    if (failure !== null && failure !== winner) releaseResponse(failure.outcome);
+    if (failure !== null && failure !== winner) this.#call.discard(failure.outcome);
     const losers = this.#controllers.filter((controller) => controller !== winner.controller);
     this.#cancel(losers, new Error('Cancelled because another hedged attempt finished first.'));
     this.#context.signal.removeEventListener('abort', this);

@@ -53,17 +53,8 @@ export function isFromSafeRequest(error: unknown): boolean {
   return false;
 }
 
-/** Describes a client library that has already retried the failed request. */
-export interface LibraryRetries {
-  readonly libraryName: string;
-  /** The number of requests, including the first. */
-  readonly attempts: number;
-  /** How to disable the library's retries. */
-  readonly remedy: string;
-}
-
-/** Returns null unless the error shows that its client library retried the request. */
-export function detectLibraryRetries(error: unknown): LibraryRetries | null {
+/** Whether the error shows that its client library retried the request. Warns once for each library that does. */
+export function wasRetriedByLibrary(error: unknown): boolean {
   for (const { $metadata, request, options, data, retries, name, response } of causeChain(error)) {
     const libraries: readonly (readonly [string, string, unknown])[] = [
       ['The AWS SDK', 'set its option maxAttempts to 1', asFields($metadata)['attempts']],
@@ -73,10 +64,27 @@ export function detectLibraryRetries(error: unknown): LibraryRetries | null {
       ['superagent', 'do not call .retry()', retriesToAttempts(retries)],
     ];
     for (const [libraryName, remedy, attempts] of libraries) {
-      if (typeof attempts === 'number' && attempts > 1) return { libraryName, attempts, remedy };
+      if (typeof attempts === 'number' && attempts > 1) {
+        warnOnce(libraryName, attempts, remedy);
+        return true;
+      }
     }
   }
-  return null;
+  return false;
+}
+
+/** The client libraries that have already triggered a warning. */
+const warnedLibraries = new Set<string>();
+
+function warnOnce(libraryName: string, attempts: number, remedy: string): void {
+  if (warnedLibraries.has(libraryName)) return;
+  warnedLibraries.add(libraryName);
+  // Browsers have no `process`.
+  const { process } = globalThis as { process?: { emitWarning?(message: string, options: object): void } };
+  process?.emitWarning?.(
+    `${libraryName} made ${attempts} requests within a single attempt, so retry() does not retry the call. To let retry() decide, ${remedy}.`,
+    { type: 'ResilienceWarning', code: 'POLDER_CLIENT_RETRIES' },
+  );
 }
 
 function retriesToAttempts(retries: unknown): unknown {

@@ -9,7 +9,7 @@ import {
   type ResilienceError,
 } from '../base/outcome.ts';
 import type { RequestIdentity } from '../http/request-identity.ts';
-import { FailedResponse, findBodyStream } from '../http/response.ts';
+import { FailedResponse, findBodyStream, releaseResponse } from '../http/response.ts';
 import { STREAM_AFTER_MS, type WatchedBody, watchBody } from '../http/watched-body.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { CallTimer } from './call-timer.ts';
@@ -324,6 +324,11 @@ export class Call {
 
   outcome(): Outcome<unknown> {
     return this.hasJoinedFlight ? markAsShared(this.#createOutcome()) : this.#createOutcome();
+  }
+
+  /** Frees what an outcome holds, such as a connection. A policy calls it for each outcome that the caller will not get. */
+  discard(outcome: Outcome<unknown>): void {
+    releaseResponse(outcome);
   }
 
   #createOutcome(): Outcome<unknown> {

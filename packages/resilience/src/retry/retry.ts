@@ -20,9 +20,9 @@ import {
 import { classify, getTraits } from '../classify/classify.ts';
 import type { OutcomeClass } from '../classify/outcome-class.ts';
 import { claimsNoEffect } from '../classify/service-error.ts';
-import { detectLibraryRetries, isFromSafeRequest, type LibraryRetries } from '../http/client-errors.ts';
+import { isFromSafeRequest, wasRetriedByLibrary } from '../http/client-errors.ts';
 import { mayHaveBeenRedirected, observeRedirects } from '../http/redirects.ts';
-import { FailedResponse, releaseResponse } from '../http/response.ts';
+import { FailedResponse } from '../http/response.ts';
 import { retryAfterOf } from '../http/retry-after.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Context } from '../pipeline/context.ts';
@@ -264,7 +264,10 @@ class RetryStage implements Stage {
         (getTraits(outcomeClass).isAmbiguous && !wasRejectedByTarget) ||
         (isRedirected && mayBeHttpOutcome(outcomeClass, outcome)),
       idempotent: !cannotRunAgain && this.#isIdempotent(call, outcome, isRedirected),
-      retriedWithin: this.#options.nested !== true && !outcome.ok && wasRetriedByInnerLayer(serial, outcome.error),
+      retriedWithin:
+        this.#options.nested !== true &&
+        !outcome.ok &&
+        (didInnerPolicyGiveUp(serial, outcome.error) || wasRetriedByLibrary(outcome.error)),
       isBudgetExempt: this.#isBudgetExempt(call, outcomeClass),
       retryAfterMs,
       deadline: Math.min(call.deadline, retryState.deadline),
@@ -280,7 +283,7 @@ class RetryStage implements Stage {
         beforeRetry === undefined ? null : (context) => beforeRetry({ attempt, delayMs, outcome }, context);
       call.reporter.retry(attempt, delayMs, outcome);
       if (this.#listeners.hasListeners) this.#listeners.emit({ attempt, delayMs, outcome });
-      releaseResponse(outcome);
+      call.discard(outcome);
       return RETRY;
     }
     call.reporter.gaveUp(attempt, decision.reason, outcome);
@@ -346,28 +349,6 @@ function createBudgetError(cause: unknown): ResilienceError {
 
 function createState(deadline: number): RetryState {
   return { failures: 0, previousDelayMs: 0, deadline, firstSerial: 0 };
-}
-
-/** Whether an inner retry policy, or the client library itself, has already exhausted its retries. */
-function wasRetriedByInnerLayer(serial: number, error: unknown): boolean {
-  if (didInnerPolicyGiveUp(serial, error)) return true;
-  const libraryRetries = detectLibraryRetries(error);
-  if (libraryRetries !== null) warnOnce(libraryRetries);
-  return libraryRetries !== null;
-}
-
-/** The client libraries that have already triggered a warning. */
-const warnedLibraries = new Set<string>();
-
-function warnOnce({ libraryName, attempts, remedy }: LibraryRetries): void {
-  if (warnedLibraries.has(libraryName)) return;
-  warnedLibraries.add(libraryName);
-  // Browsers have no `process`.
-  const { process } = globalThis as { process?: { emitWarning?(message: string, options: object): void } };
-  process?.emitWarning?.(
-    `${libraryName} made ${attempts} requests within a single attempt, so retry() does not retry the call. To let retry() decide, ${remedy}.`,
-    { type: 'ResilienceWarning', code: 'POLDER_CLIENT_RETRIES' },
-  );
 }
 
 /**
