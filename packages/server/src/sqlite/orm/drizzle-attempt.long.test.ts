@@ -138,11 +138,12 @@ it('the results of synchronous code stay usable after the commit', async () => {
 it.each([
   ['is synchronous', (tx) => find(tx, 'a').get() ?? insertRaw(tx, 'a')],
   ['calls an async function', async (tx) => (await find(tx, 'a').get()) ?? (await insertRaw(tx, 'a'))],
-  ['returns an awaited missing row', async (tx) => (await insert(tx, 'a'), await find(tx, 'b').get())],
+  ['returns an awaited missing row', async (tx) => (insert(tx, 'a').run(), await find(tx, 'b').get())],
+  ['returns a missing row after an awaited query', async (tx) => (await insert(tx, 'a'), find(tx, 'b').get())],
   [
     'chains a missing row',
     async (tx) => (
-      await insert(tx, 'a'),
+      insert(tx, 'a').run(),
       find(tx, 'b')
         .get()
         .then((row) => row?.id)
