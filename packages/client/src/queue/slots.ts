@@ -124,7 +124,9 @@ export class Slots<T> {
       Math.max(0, this.#concurrency - this.#running.size - this.#prefetched.length),
     );
     const prefetchMs =
-      roundMs === null ? 0 : Math.min(MAX_PREFETCH_MS, Math.max(PREFETCH_MS, PREFETCH_ROUNDS * roundMs));
+      roundMs === null || this.#isFullOfLongJobs()
+        ? 0
+        : Math.min(MAX_PREFETCH_MS, Math.max(PREFETCH_MS, PREFETCH_ROUNDS * roundMs));
     const target = Math.min(
       MAX_PREFETCH,
       PREFETCH_RAMP * this.#sampleCount ** 2,
@@ -165,6 +167,14 @@ export class Slots<T> {
 
   async drain(): Promise<void> {
     while (this.#running.size > 0) await Promise.all(this.#running.values());
+  }
+
+  /** The average knows only jobs that have ended. By it alone, busy workers would pass released jobs among themselves. */
+  #isFullOfLongJobs(): boolean {
+    const cutoffMs = this.#clock.monotonicMs() - Math.max(MAX_PREFETCH_MS, 2 * this.#averageJobMs);
+    return (
+      this.#running.size === this.#concurrency && [...this.#running.keys()].every(({ sinceMs }) => sinceMs < cutoffMs)
+    );
   }
 
   #estimateCompletions(ms: number): number {
