@@ -10,9 +10,11 @@ import { BatchScale } from './batch-scale.ts';
 import type { JobEntry } from './entries.ts';
 import { LegacyConverter } from './legacy/converter.ts';
 import type { WorkerScope } from './maintenance-task.ts';
+import { Parking } from './parking.ts';
 import type { JobPermits } from './permits.ts';
 import { applyQuarantine, type Neighbors } from './quarantine.ts';
 import { ReadyIndex } from './ready-index.ts';
+import type { WorkerStatus } from './registry.ts';
 import { type Ack, type ClaimedJob, type Round, RoundWriter } from './rounds.ts';
 import { type Demand, type Selection, selectJobs } from './selection.ts';
 import type { Slots } from './slots.ts';
@@ -47,6 +49,7 @@ export class Dispatcher<T> {
   readonly #permits: JobPermits | null;
   readonly #index: ReadyIndex;
   readonly #legacy: LegacyConverter;
+  readonly #parking: Parking;
   readonly #rounds: RoundWriter;
   readonly #pendingAcks: Ack[] = [];
   #ackDeadlineMs = 0;
@@ -71,6 +74,7 @@ export class Dispatcher<T> {
     this.#permits = permits;
     this.#index = new ReadyIndex(scope, this.alarm.wake);
     this.#legacy = new LegacyConverter(scope, this.#index, this.alarm);
+    this.#parking = new Parking(scope, this.#index, this.alarm);
     this.#rounds = new RoundWriter(scope);
   }
 
@@ -117,9 +121,18 @@ export class Dispatcher<T> {
     }
   }
 
+  get #status(): WorkerStatus {
+    if (this.#scope.signal.aborted) return 'stopping';
+    return this.#parking.isParked ? 'parked' : '';
+  }
+
+  get #claimLatencyMs(): number {
+    return MIN_CLAIM_LATENCY_MS + 2 * this.#averageRoundMs;
+  }
+
   #msUntilNextWrite(): number {
-    const { context, signal } = this.#scope;
-    if (this.#rounds.hasEmptyLists || (signal.aborted && !this.#rounds.hasReportedStop)) return 0;
+    const { context } = this.#scope;
+    if (this.#rounds.hasEmptyLists || this.#status !== this.#rounds.reportedStatus) return 0;
     if (this.#pendingAcks.length === 0) return this.#slots.msUntilStartRecordDue;
     return this.#slots.hasPrefetched
       ? Math.min(this.#slots.msUntilStartRecordDue, this.#ackDeadlineMs - context.clock.monotonicMs())
@@ -149,18 +162,21 @@ export class Dispatcher<T> {
     if (remainingExclusiveMs > 0) this.alarm.scheduleIn(remainingExclusiveMs);
     const wantedCount = this.#computeDemand().total;
     if (wantedCount === 0) return [];
+    if (this.#parking.isParked && !(await this.#parking.beginRefresh())) return [];
     try {
       await this.#refreshIndex(wantedCount + this.#slots.countEndingWithin(this.#averageRoundMs));
       await this.#legacy.convert(wantedCount);
     } catch (error) {
       if (!signal.aborted) throw error;
     }
+    this.#parking.unparkIfNeeded(this.#claimLatencyMs);
     // More jobs may have ended during the reads.
     const demand = this.#computeDemand();
-    if (demand.total === 0) return [];
-    const { jobsToClaim, retryInMs } = this.#select(demand);
+    if (demand.total === 0 || this.#parking.isParked) return [];
+    const { jobsToClaim, retryInMs } = this.#select(this.#parking.limitPrefetch(demand));
     this.claiming = jobsToClaim.map(({ entry }) => entry);
     if (jobsToClaim.length === 0) this.alarm.scheduleIn(this.#index.isLive ? retryInMs : Math.min(retryInMs, POLL_MS));
+    if (jobsToClaim.length === 0 && this.#slots.isIdle) this.#parking.parkUnlessNeeded(this.#claimLatencyMs);
     return jobsToClaim
       .slice(0, this.#permits?.acquire(jobsToClaim.length, this.alarm.wake))
       .map((candidate, index) => ({
@@ -189,14 +205,14 @@ export class Dispatcher<T> {
       workerCount,
       hasLiveView: this.#index.isLive,
       nowMs,
-      claimLatencyMs: MIN_CLAIM_LATENCY_MS + 2 * this.#averageRoundMs,
+      claimLatencyMs: this.#claimLatencyMs,
     };
     const { jobsToClaim, retryInMs } = selectJobs(quarantine.lanes, demand, selectionContext);
     return { jobsToClaim, retryInMs: Math.min(retryInMs, quarantine.retryInMs) };
   }
 
   async #runRound(selectedJobs: Round['candidates']): Promise<void> {
-    const { context, registration, signal } = this.#scope;
+    const { context, registration } = this.#scope;
     const acks = takeBatch(this.#pendingAcks, estimateAckBytes, this.#scale.apply(ROUND_ACK_BUDGET_BYTES));
     const ackedJobs = new Set(acks.map(({ claim }) => claim.entry.job));
     // Backpressure: acks must not pile up behind new claims.
@@ -209,7 +225,7 @@ export class Dispatcher<T> {
     const dueStarts = this.#slots.findUnrecordedStarts().slice(0, this.#scale.apply(MAX_START_RECORDS));
     const unrecordedStarts = dueStarts.filter(({ claimList }) => claimList.registration === registration);
     const startedMs = context.clock.monotonicMs();
-    const round = { acks, unrecordedStarts, candidates, isStopping: signal.aborted };
+    const round = { acks, unrecordedStarts, candidates, status: this.#status };
     const claims = await this.#scale.attempt(this.#rounds.commit(round));
     if (claims === null) return this.#onTooLarge(round);
     this.#slots.onStartsRecorded(dueStarts);

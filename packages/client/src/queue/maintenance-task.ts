@@ -59,12 +59,12 @@ export function startMaintenanceTask(
 export async function watchPuts(
   { context, keys, signal }: WorkerScope,
   span: Span,
-  revision: number,
+  revision: number | null,
   onPut: (change: Change | null) => void,
 ): Promise<void> {
   const { store, clock } = context;
   const backoff = new Backoff(clock);
-  for (let start: number | null = revision; !signal.aborted; start = null) {
+  for (let start = revision; !signal.aborted; start = null) {
     try {
       // When restarting the watch, read an arbitrary key, only to learn the store's current revision.
       const from = (start ?? (await store.get(keys.paused, { signal })).revision) + 1;

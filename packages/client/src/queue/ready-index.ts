@@ -56,6 +56,8 @@ interface Lane {
 }
 
 export class ReadyIndex {
+  /** Whether `refresh` may make the view live. */
+  mayWatch = true;
   readonly #scope: WorkerScope;
   readonly #onChange: () => void;
   readonly #lanes: readonly Lane[];
@@ -76,6 +78,11 @@ export class ReadyIndex {
       hasMore: false,
       furthestKey: undefined,
     }));
+  }
+
+  /** Whether the index has entries beyond those in the view. */
+  get hasMore(): boolean {
+    return this.#lanes.some(({ hasMore }) => hasMore);
   }
 
   get isLive(): boolean {
@@ -102,8 +109,7 @@ export class ReadyIndex {
     // Enlarge the page, so that such jobs do not hide the jobs behind them.
     const quarantinedCount = [...this.#candidates.values()].filter(({ entry }) => entry.crashes !== undefined).length;
     const limit = Math.min(MAX_PAGE_SIZE, Math.max(MIN_PAGE_SIZE, Math.ceil(size))) + quarantinedCount;
-    const isIndexSmall = (): boolean =>
-      this.#candidates.size <= MAX_ENTRIES_TO_WATCH && !this.#lanes.some(({ hasMore }) => hasMore);
+    const isIndexSmall = (): boolean => this.#candidates.size <= MAX_ENTRIES_TO_WATCH && !this.hasMore;
     if (clock.monotonicMs() < this.#nextFullReadMs) {
       const revision = await this.#read(limit, false);
       if (revision !== null && !isIndexSmall()) return;
@@ -112,7 +118,7 @@ export class ReadyIndex {
     const revision = await this.#read(limit, true);
     const elapsedMs = clock.monotonicMs() - startedMs;
     this.#nextFullReadMs = startedMs + Math.max(MIN_FULL_READ_INTERVAL_MS, FULL_READ_INTERVAL_FACTOR * elapsedMs);
-    if (revision !== null && isIndexSmall()) void this.#watchIndex(revision);
+    if (revision !== null && isIndexSmall() && this.mayWatch) void this.#watchIndex(revision);
   }
 
   /**

@@ -5,15 +5,16 @@ import { HeldKey } from '../recipes/shared/held-key.ts';
 import { closeLease, grantLease, revokeInBackground } from '../recipes/shared/leases.ts';
 import { listAndWatch, type RangeState, type StateListener } from '../recipes/shared/list-and-watch.ts';
 import { get, key, put } from '../store/operations.ts';
-import type { Lease } from '../store/types.ts';
+import type { Entry, Lease } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { prefixEnd, type QueueKeys } from './keys.ts';
 
 /**
- * The value of a stopping worker's registration. A stopping worker only finishes its jobs: it claims no new ones and
- * does no maintenance.
+ * The value of a worker's registration, which is empty if the worker is active. In every release, only active workers
+ * have a shard. A stopping worker only finishes its jobs: it claims no new ones and does no maintenance. `parking.ts`
+ * describes a parked one.
  */
-export const STOPPING = 'stopping';
+export type WorkerStatus = '' | 'parked' | 'stopping';
 /**
  * Maintenance tasks (see `maintenance-task.ts`) are normally run by the first worker in the registry (rank 0). Other
  * workers wait at least this long before taking over, so that they rarely collide.
@@ -37,9 +38,15 @@ export class Registration {
   readonly name: string;
   readonly lease: Lease;
   readonly heldKey: HeldKey;
-  /** This worker's position among the `workerCount` workers that claim jobs. */
+  /** This worker's position among the `workerCount` workers that claim jobs. Parked workers rank last. */
   rank = 0;
   workerCount = 1;
+  /** The number of other workers that are parked. */
+  parkedCount = 0;
+  /** The position that this worker has, or would have, among the parked workers. */
+  linePosition = 0;
+  /** The number of other workers that are active, or parked before `linePosition`. */
+  workersAhead = 0;
   readonly #context: RecipeContext;
   readonly #keys: QueueKeys;
   readonly #watchController = new AbortController();
@@ -110,14 +117,22 @@ export class Registration {
     const keys = this.#keys;
     const { workers, legacy, paused } = keys;
     const ownKey = `${workers}${this.name}`;
+    const ownHash = hashLease(this.lease.id);
     const onState: StateListener = (state, revision, changedKeys) => {
       this.#state = state;
       if (!state.has(ownKey) && revision >= this.heldKey.token) this.heldKey.onDeleted();
-      const activeWorkers = [...state.values()].filter(
-        (entry) => entry.key.startsWith(workers) && keys.isRegistration(entry.key) && entry.bytes.length === 0,
+      const peers = [...state.values()].filter(
+        (entry) => entry.key.startsWith(workers) && keys.isRegistration(entry.key) && entry.key !== ownKey,
       );
-      this.rank = activeWorkers.filter((entry) => entry.key < ownKey).length;
-      this.workerCount = Math.max(activeWorkers.length, this.rank + 1);
+      const activePeers = peers.filter((entry) => entry.bytes.length === 0);
+      const parkedPeers = peers.filter(isParked);
+      this.parkedCount = parkedPeers.length;
+      this.linePosition = parkedPeers.filter((entry) => hashLease(entry.lease) < ownHash).length;
+      this.workersAhead = activePeers.length + this.linePosition;
+      this.rank = isParked(state.get(ownKey))
+        ? this.workersAhead
+        : activePeers.filter((entry) => entry.key < ownKey).length;
+      this.workerCount = Math.max(activePeers.length, this.rank) + 1;
       if (changedKeys?.some((changedKey) => keys.isRegistration(changedKey) && !state.has(changedKey)) ?? true)
         listener.onDeparture();
       if (changedKeys?.includes(paused) ?? true) listener.onResumed();
@@ -138,6 +153,15 @@ export class Registration {
     await closeLease(this.#context, this.lease).catch(() => undefined);
     this.heldKey.onReleased();
   }
+}
+
+function isParked(registration: Entry | undefined): boolean {
+  return registration?.text === ('parked' satisfies WorkerStatus);
+}
+
+/** Orders the line by Fibonacci hashing. Workers that started together have adjacent leases, and tend to fail together. */
+function hashLease(id: bigint): bigint {
+  return BigInt.asUintN(64, id * 0x9e3779b97f4a7c15n);
 }
 
 function toWorkerName({ id }: Lease): string {

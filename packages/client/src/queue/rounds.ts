@@ -23,7 +23,7 @@ import { releaseSlot, type WakeUp } from './groups.ts';
 import { assertInvariant } from './invariant.ts';
 import type { WorkerScope } from './maintenance-task.ts';
 import type { Candidate } from './ready-index.ts';
-import { type Registration, STOPPING } from './registry.ts';
+import type { Registration, WorkerStatus } from './registry.ts';
 import { compare, getWithLimits, packOperations, readAtomically, when } from './transactions.ts';
 
 /**
@@ -73,7 +73,7 @@ export interface Round {
   readonly unrecordedStarts: readonly Claim[];
   /** The jobs to try to claim. */
   readonly candidates: readonly (Candidate & ListedJob)[];
-  readonly isStopping: boolean;
+  readonly status: WorkerStatus;
 }
 
 export class RoundWriter {
@@ -82,23 +82,23 @@ export class RoundWriter {
   /** Claim lists in which every claim failed. The next round deletes them. */
   readonly #emptyLists: string[] = [];
   #roundNumber = 0;
-  #hasReportedStop = false;
+  #reportedStatus: WorkerStatus = '';
 
   constructor(scope: WorkerScope) {
     this.#scope = scope;
     this.#admission = new Admission(scope.context, scope.keys, scope.sortKeys);
   }
 
-  get hasReportedStop(): boolean {
-    return this.#hasReportedStop;
+  get reportedStatus(): WorkerStatus {
+    return this.#reportedStatus;
   }
 
   /** Resolves with the claims that succeeded. Retries until the round commits or the registration is lost. */
-  async commit({ acks, unrecordedStarts, candidates, isStopping }: Round): Promise<readonly Claim[]> {
+  async commit({ acks, unrecordedStarts, candidates, status }: Round): Promise<readonly Claim[]> {
     const { keys, registration } = this.#scope;
     const { name, lease } = registration;
     const operations = unrecordedStarts.map(({ claimList, position }) => put(startedKey(claimList.key, position), ''));
-    if (isStopping && !this.#hasReportedStop) operations.push(put(`${keys.workers}${name}`, STOPPING, { lease }));
+    if (status !== this.#reportedStatus) operations.push(put(`${keys.workers}${name}`, status, { lease }));
     const listKey = `${keys.claims}${name}/${this.#roundNumber.toString(36)}/`;
     if (candidates.length > 0) operations.push(this.#buildClaim(listKey, candidates));
     let createdEntries: readonly Entry[] | null = null;
@@ -108,7 +108,7 @@ export class RoundWriter {
       createdEntries = await this.#send(deadLetters.conditions, allOperations, listKey);
     }
     const [storedList, ...markers] = createdEntries;
-    this.#hasReportedStop ||= isStopping;
+    this.#reportedStatus = status;
     for (const { claim } of acks) claim.claimList.unackedCount--;
     if (storedList === undefined) return [];
     const lostClaimMarkers = new Set(markers.map((marker) => marker.key));

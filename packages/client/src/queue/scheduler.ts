@@ -30,14 +30,20 @@ const LOOKAHEAD_MS = 60_000;
  */
 const MIN_SCAN_PAUSE_MS = 500;
 
-export function startScheduler(scope: WorkerScope): void {
+/** `revision` is a recent revision of the store, or null if the caller knows none. */
+export function startScheduler(scope: WorkerScope, revision: number | null): void {
   const scheduler = new Scheduler(scope);
-  const { context, keys, registration } = scope;
+  const { context, keys } = scope;
   const timer = startMaintenanceTask(scope, async () => (await scheduler.scale.attempt(scheduler.step())) ?? 'again');
-  void watchPuts(scope, { prefix: keys.schedulerInbox }, registration.heldKey.token, (change) =>
+  void watchPuts(scope, { prefix: keys.schedulerInbox }, revision, (change) =>
     timer.scheduleIn(change === null ? 0 : parseDueMs(extractSortKey(change.key)) - context.clock.wallMs()),
   );
   timer.wake();
+}
+
+/** Does one step for a worker that runs no scheduler. A failure is ignored, because the caller repeats it regularly. */
+export async function pollScheduler(scope: WorkerScope): Promise<void> {
+  await new Scheduler(scope).step().catch(() => undefined);
 }
 
 class Scheduler {

@@ -17,7 +17,6 @@ import { JobPermits, type QueueRate } from './permits.ts';
 import { findNeighbors } from './quarantine.ts';
 import { Registration } from './registry.ts';
 import { startRescuer } from './rescuer.ts';
-import { startScheduler } from './scheduler.ts';
 import { Semaphore } from './semaphore.ts';
 import { Slots } from './slots.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
@@ -133,7 +132,6 @@ export class Worker<T> {
         if (!context.closeSignal.aborted) this.#fail(error);
       },
     });
-    startScheduler(scope);
     await dispatcher.run().catch((error: unknown) => this.#fail(error));
     permits?.recordUsage(0);
     claimController.release();
