@@ -300,7 +300,9 @@ export class WorkerPool {
     if (attempt !== undefined && worker.state !== 'killed') {
       this.#endAttempt(attempt, 'timedOut');
       attempt.outcome = outcome;
-      if (outcome === 'again' && attempt.nextDueWindow === null) {
+      // After a blocked event loop, the timeout may win against a handler that has just postponed its job.
+      const hasTimedOut = simulation.nowMs - attempt.startedMs >= (simulation.settings.timeoutMs ?? Infinity);
+      if (outcome === 'again' && (attempt.nextDueWindow === null || (attempt.result === 'postponed' && hasTimedOut))) {
         const [nowMs, backoffMs] = [worker.process.clock.wallMs(), 1_000 * 2 ** (attemptNumber - 1)];
         attempt.nextDueWindow = { minMs: nowMs + 0.75 * backoffMs - 1, maxMs: nowMs + 1.25 * backoffMs };
       }
