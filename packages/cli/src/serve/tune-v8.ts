@@ -3,7 +3,8 @@ import { runInNewContext } from 'node:vm';
 
 /**
  * Sets V8 flags for a member. Other settings were tried and did not help: `--single-threaded-gc`, a larger young
- * generation or initial heap, disabling Maglev, and fewer compiler threads.
+ * generation or initial heap, disabling Maglev, and fewer compiler threads. Compiling with Maglev first only moves
+ * TurboFan's cost to later requests. Letting a large heap grow by only half saves little memory, and slows catching up.
  */
 export function tuneV8(): void {
   // V8 counts the buffers of requests and log entries towards its heap limit. A member's heap is small, so large values
@@ -19,8 +20,8 @@ export function tuneV8(): void {
   // pauses further, and costs CPU.
   setFlagsFromString('--minor-gc-task-trigger=25');
   // Optimize functions sooner. Most of a member's functions run once per batch and execute only a small part of their
-  // code, so V8 is slow to consider them hot. With the default threshold of 3,000, a member with few clients would run
-  // partly optimized code for tens of thousands of requests, and use 20% more CPU.
+  // code, so V8 is slow to consider them hot. With the default threshold of 10,000 (3,000 in Node 22), a member with few
+  // clients would run partly optimized code for tens of thousands of requests, and use 20% more CPU.
   setFlagsFromString('--invocation-count-for-turbofan=500');
 }
 
