@@ -26,7 +26,7 @@ export interface BenchOptions {
   readonly sizes: readonly number[];
   /** The parameters that the `growth` benchmark varies. Empty means all. */
   readonly axes: readonly string[];
-  /** Path of another built checkout to compare with, for `kv`, `growth`, `idle`, `queue`, `sqlite` and `simulator`. */
+  /** Path of another built checkout to compare with. README.md lists the parts that can. */
   readonly against: string | null;
 }
 

@@ -7,8 +7,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { withParentDeathSignal } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { POLDER } from '@polder/test-support/polder-process';
-import { Cluster, installedStores, type StoreName, sendProbePut } from './cluster.ts';
+import { findPolderCommand } from '@polder/test-support/polder-process';
+import type { BenchOptions } from '../options.ts';
+import { Cluster, listContenders, type StoreName, sendProbePut } from './cluster.ts';
 import { formatTimesTable } from './kv.ts';
 import { findFreePorts, HOST } from './ports.ts';
 import { track, untrack } from './tracked-resources.ts';
@@ -24,7 +25,7 @@ const STOP_TIMEOUT_MS = 10_000;
 const SETTLE_MS = 500;
 
 export interface StartupReport {
-  readonly store: StoreName;
+  readonly store: StoreName | 'other';
   /** Times in round order. The first round may be slower, because the code is not yet in the page cache. */
   readonly firstWritesMs: readonly number[];
 }
@@ -32,27 +33,34 @@ export interface StartupReport {
 type Endpoint = Parameters<typeof sendProbePut>[0];
 
 /** Measures the stores in alternating rounds. */
-export async function benchUp(progress: (line: string) => void, quick: boolean): Promise<StartupReport[]> {
-  const stores = installedStores();
+export async function benchUp(
+  progress: (line: string) => void,
+  quick: boolean,
+  { against }: BenchOptions,
+): Promise<StartupReport[]> {
+  const stores = listContenders(against);
   const firstWritesMs = stores.map((): number[] => []);
   const rounds = quick ? QUICK_ROUNDS : ROUNDS;
   for (let round = 0; round < rounds; round++) {
     progress(`starting clusters of ${MEMBERS}: ${round + 1} of ${rounds}`);
-    for (const [i, store] of stores.entries()) {
-      firstWritesMs[i]?.push(store === 'polder' ? await measurePolderStart() : await measureEtcdStart());
+    for (const [i, { name, checkout }] of stores.entries()) {
+      firstWritesMs[i]?.push(name === 'polder' ? await measurePolderStart(checkout) : await measureEtcdStart());
       await sleep(SETTLE_MS);
     }
   }
-  return stores.map((store, i) => ({ store, firstWritesMs: firstWritesMs[i] ?? [] }));
+  return stores.map(({ name, checkout }, i) => ({
+    store: checkout === undefined ? name : 'other',
+    firstWritesMs: firstWritesMs[i] ?? [],
+  }));
 }
 
 /** Measures `polder up`, which starts and supervises the members. */
-async function measurePolderStart(): Promise<number> {
+async function measurePolderStart(checkout?: string): Promise<number> {
   const basePort = await findFreePorts(2 * MEMBERS);
   const root = temporaryDirectory();
   const endpoints = Array.from({ length: MEMBERS }, (_, i) => ({ host: HOST, clientPort: basePort + 2 * i }));
   const flags = ['--members', String(MEMBERS), '--data', join(root, 'data'), '--base-port', String(basePort)];
-  const [command, args] = withParentDeathSignal(process.execPath, [POLDER, 'up', ...flags]);
+  const [command, args] = withParentDeathSignal(process.execPath, [findPolderCommand(checkout), 'up', ...flags]);
   const startMs = performance.now();
   // `polder up` records the most recent cluster in the state directory. Use a temporary directory, so that the user's
   // state is not overwritten.

@@ -26,8 +26,13 @@ export async function runRegistersBenchmarks(
   }
   if (rows.includes('scale')) {
     const keys = options.sizes[0] ?? (quick ? 100_000 : 1_000_000);
-    const scale = await measureScale(progress, keys, options.minutes ?? (quick ? 0.5 : 10));
+    const minutes = options.minutes ?? (quick ? 0.5 : 10);
+    const scale = await measureScale(progress, keys, minutes);
     record({ scale }, formatScaleTable(scale));
+    if (options.against !== null) {
+      const otherScale = await measureScale(progress, keys, minutes, options.against);
+      record({ otherScale }, `The other checkout:\n\n${formatScaleTable(otherScale)}`);
+    }
   }
   if (rows.includes('couchdb')) {
     const couchdb = findCouchDb() === null ? null : await compareWithCouchDb();

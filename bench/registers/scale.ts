@@ -36,7 +36,7 @@ export interface ScaleReport {
   readonly restart: { readonly kvSeconds: number; readonly registersSeconds: number; readonly cpuSeconds: number };
   /** Time under load until the restarted member was less than a slice behind, or null if it never was. */
   readonly catchUpSeconds: number | null;
-  /** Null without `redis-server` on the PATH. */
+  /** Null without `redis-server` on the PATH, and for another checkout. */
   readonly redis: CatchUpFigures | null;
 }
 
@@ -44,14 +44,12 @@ export async function measureScale(
   progress: (line: string) => void,
   keys: number,
   minutes: number,
+  checkout?: string,
 ): Promise<ScaleReport> {
   const directory = temporaryDirectory();
   const probeUrl = new URL(`pause-probe.ts?${new URLSearchParams({ directory })}`, import.meta.url);
-  const cluster = await Cluster.start({
-    name: 'polder',
-    members: 3,
-    nodeFlags: ['--expose-gc', '--import', probeUrl.href],
-  });
+  const nodeFlags = ['--expose-gc', '--import', probeUrl.href];
+  const cluster = await Cluster.start({ name: 'polder', members: 3, checkout, nodeFlags });
   const readProbes = (): Promise<ProbeReport[]> =>
     Promise.all(cluster.members.map((each) => readProbe(each, directory)));
   const empty = await readProbes();
@@ -105,7 +103,9 @@ export async function measureScale(
     restart,
     catchUpSeconds,
     redis:
-      redisVersion() === null ? null : await measureRedisScale({ keys, valueBytes: VALUE_BYTES, callers: CALLERS }),
+      checkout !== undefined || redisVersion() === null
+        ? null
+        : await measureRedisScale({ keys, valueBytes: VALUE_BYTES, callers: CALLERS }),
   };
 }
 
@@ -148,7 +148,7 @@ export function formatScaleTable(report: ScaleReport): string {
   const compare = (label: string, format: (figures: CatchUpFigures) => string): string[] => [
     label,
     format(polder),
-    redis === null ? 'not on the PATH' : format(redis),
+    redis === null ? 'not measured' : format(redis),
   ];
   const alone = (label: string, text: string): string[] => [label, text, ''];
   return markdownTable(

@@ -8,7 +8,11 @@ const CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
 const BIN = 'packages/cli/bin/polder.js';
 
 /** The path of this checkout's `polder` command. */
-export const POLDER = resolve(CHECKOUT, BIN);
+export const POLDER = findPolderCommand();
+
+export function findPolderCommand(checkout = CHECKOUT): string {
+  return resolve(checkout, BIN);
+}
 
 export interface PolderProgramOptions {
   /** The path of the built checkout to start Polder from. Default: this checkout. */
@@ -18,11 +22,7 @@ export interface PolderProgramOptions {
   readonly getExtraFlags?: (member: string, root: string) => readonly string[];
 }
 
-export function polderProgram({
-  checkout = CHECKOUT,
-  nodeFlags = [],
-  getExtraFlags,
-}: PolderProgramOptions): ServerProgram {
+export function polderProgram({ checkout, nodeFlags = [], getExtraFlags }: PolderProgramOptions): ServerProgram {
   return {
     name: 'polder',
     command: ({ name, directory }, cluster) => {
@@ -31,7 +31,7 @@ export function polderProgram({
       );
       const flags = ['--name', name, '--members', members.join(','), '--data', directory, '--log-level', 'warn'];
       const extraFlags = getExtraFlags?.(name, cluster.directory) ?? [];
-      return [process.execPath, ...nodeFlags, resolve(checkout, BIN), 'serve', ...flags, ...extraFlags];
+      return [process.execPath, ...nodeFlags, findPolderCommand(checkout), 'serve', ...flags, ...extraFlags];
     },
   };
 }
