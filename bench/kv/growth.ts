@@ -11,10 +11,10 @@ import { createKvRequests, type Operation } from './requests.ts';
 const CALLERS = 64;
 const BASE_CONFIG = { members: 3, valueBytes: 256 } as const;
 const KEYS = 1_000;
-const FULL_PLAN = { rounds: 3, sliceMs: 1_500, warmUpRounds: 8 } as const;
-const QUICK_PLAN = { rounds: 1, sliceMs: 500, warmUpRounds: 2 } as const;
+const FULL_PLAN = { rounds: 5, sliceMs: 1_000, warmUpRounds: 3, warmUpPuts: 100_000 } as const;
+const QUICK_PLAN = { rounds: 1, sliceMs: 500, warmUpRounds: 1, warmUpPuts: 5_000 } as const;
 /** Time budget for the whole run. Data points that have not started by then are skipped. */
-const BUDGET_MS = 9 * 60_000;
+const BUDGET_MS = 15 * 60_000;
 /** A data point is skipped if it would leave less free disk space than this. */
 const MIN_FREE_BYTES = 2e9;
 /**
@@ -35,6 +35,8 @@ type PointConfig = Readonly<Record<Axis, number>>;
 interface StorePoint {
   readonly store: StoreName;
   readonly put: LoadSummary;
+  /** The first small puts after the start. */
+  readonly coldPut: LoadSummary;
 }
 
 export interface Point {
@@ -98,18 +100,35 @@ async function measurePoint(
   try {
     for (const contender of listContenders(against))
       clusters.push(await Cluster.start({ ...contender, members: config.members }));
-    // Large puts are too slow to make the code hot.
-    if (config.valueBytes > BASE_CONFIG.valueBytes)
-      await runPuts(clusters, BASE_CONFIG.valueBytes, { ...plan, rounds: 0 });
+    const coldSlices = await runPuts(clusters, BASE_CONFIG.valueBytes, { ...plan, warmUpRounds: 0 });
+    for (const cluster of clusters) if (cluster.name === 'polder') await warmUp(cluster, plan.warmUpPuts);
     const slices = await runPuts(clusters, config.valueBytes, plan);
     return {
-      measured: clusters.map(({ name }, i) => ({ store: name, put: summarize(slices[i] ?? []) })),
+      measured: clusters.map(({ name }, i) => ({
+        store: name,
+        put: summarize(slices[i] ?? []),
+        coldPut: summarize(coldSlices[i] ?? []),
+      })),
       missing: null,
     };
   } catch (error) {
     return { measured: [], missing: error instanceof Error ? error.message : String(error) };
   } finally {
     for (const cluster of clusters) await cluster.stop();
+  }
+}
+
+/**
+ * Each member compiles the same code on the shared cores, so a fixed time would leave a larger cluster colder. The puts
+ * are small, because large ones are too slow to make the code hot.
+ */
+async function warmUp(cluster: Cluster, puts: number): Promise<void> {
+  const { valueBytes } = BASE_CONFIG;
+  const load = await LoadGenerator.start({ cluster, createRequests: createKvRequests, keys: KEYS, valueBytes });
+  try {
+    for (let done = 0; done < puts; ) done += (await load.run('put', CALLERS, 1_000)).latenciesMs.length;
+  } finally {
+    load.close();
   }
 }
 
@@ -130,20 +149,20 @@ async function runPuts(clusters: readonly Cluster[], valueBytes: number, plan: P
 
 /** Formats the Markdown table for docs/reference/benchmarks.md, with ratios to the peer. */
 export function formatGrowthTable({ points }: GrowthReport): string {
-  const metrics: Record<string, (point: StorePoint) => number> = {
-    throughput: ({ put }) => put.opsPerSecond,
-    'p99 latency': ({ put }) => put.p99Ms,
-    CPU: ({ put }) => put.serverCpuUs,
-  };
+  const metrics = { throughput: 'opsPerSecond', 'p99 latency': 'p99Ms', CPU: 'serverCpuUs' } as const;
   const formatTitle = ({ axis, value }: Point): string =>
     `${AXES.find(({ name }) => name === axis)?.title}: ${formatInteger(value)}`;
-  const rows = points.map((point) => {
-    const [polder, peer] = point.measured;
+  const formatRow = (point: Point, phase: 'put' | 'coldPut'): string[] => {
+    const [polder, peer] = point.measured.map((each) => each[phase]);
     return [
-      formatTitle(point),
-      ...Object.values(metrics).map((metric) => formatQuotient(polder && metric(polder), peer && metric(peer))),
+      `${formatTitle(point)}${phase === 'coldPut' ? ', cold' : ''}`,
+      ...Object.values(metrics).map((metric) => formatQuotient(polder?.[metric], peer?.[metric])),
     ];
-  });
+  };
+  const rows = [
+    ...points.map((point) => formatRow(point, 'put')),
+    ...points.filter(({ axis }) => axis === 'members').map((point) => formatRow(point, 'coldPut')),
+  ];
   const notes = points.flatMap((point) =>
     point.missing === null ? [] : `Skipped ${formatTitle(point)}: ${point.missing}`,
   );
