@@ -26,6 +26,7 @@ import { formatAccuracy } from './plan/accuracy-report.ts';
 import { benchPlanAccuracy } from './plan/agreement.ts';
 import { benchQueue, formatQueueTables } from './queue/queue.ts';
 import { benchQueueCount, formatQueueCountTable } from './queue/queue-count.ts';
+import { benchQueueFlow, formatQueueFlowTable } from './queue/queue-flow.ts';
 import { benchQueueSoak, formatQueueSoakTable } from './queue/queue-soak.ts';
 import { runRegistersBenchmarks } from './registers/all.ts';
 import { benchResilience, formatResilience } from './resilience/resilience.ts';
@@ -80,6 +81,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   ['balancer', { isDefault: false, run: createRunner(benchBalancer, formatBalancer) }],
   ['sessions', { isDefault: false, run: createRunner(benchSessions, formatSessions) }],
   ['queue', { isDefault: false, run: createRunner(benchQueue, formatQueueTables) }],
+  ['queue-flow', { isDefault: false, run: createRunner(benchQueueFlow, formatQueueFlowTable) }],
   ['queue-soak', { isDefault: false, run: createRunner(benchQueueSoak, formatQueueSoakTable) }],
   ['queue-count', { isDefault: false, run: createRunner(benchQueueCount, formatQueueCountTable) }],
   ['lab', { isDefault: false, run: createRunner(benchLab, formatLabTable) }],

@@ -22,6 +22,12 @@ export interface Backlog {
   readonly limitMs: number;
 }
 
+export interface Flow {
+  readonly queue: string;
+  readonly jobs: number;
+  readonly jobsPerSecond: number;
+}
+
 export interface Usage {
   /** Number of completed jobs, out of those that the `startSteadyLoad` producer has added. */
   readonly jobsDone: number;
@@ -39,6 +45,10 @@ export interface QueueCommands {
     readonly request: null;
     readonly response: Timing & { readonly done: number; readonly bytesRead: number };
   };
+  /** Starts the workers of a backlog without adding its jobs. */
+  readonly startWorkers: { readonly request: Backlog; readonly response: true };
+  /** Adds jobs one by one. Responds once all have started, with the time from each `add` to its handler. */
+  readonly flow: { readonly request: Flow; readonly response: Timing & { readonly latenciesMs: readonly number[] } };
   readonly disconnect: { readonly request: null; readonly response: true };
   /** Returns the size of the stored data including its history, or null if the server keeps no history. */
   readonly storedBytes: { readonly request: null; readonly response: number | null };

@@ -7,6 +7,7 @@ import { resolve as resolvePath } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { type Backlog, type QueueSubject, serveCommands, type Timing } from './commands.ts';
+import { type FlowValue, onJobStarted, runFlow } from './flow-process.ts';
 import { measureUsage, startQueues, startSteadyLoad } from './queue-service.ts';
 
 /** 1,000 bytes as JSON. */
@@ -26,12 +27,14 @@ interface WorkerPool {
 }
 
 interface Library {
+  add(queue: string, value: FlowValue): Promise<unknown>;
   addBacklog(backlog: Backlog): Promise<unknown>;
   connectWorkers(backlog: Backlog): Promise<WorkerPool>;
   storedBytes(): Promise<number | null>;
 }
 
-function runJob({ jobMs }: Backlog): Promise<void> {
+function runJob({ jobMs }: Backlog, value: FlowValue): Promise<void> {
+  onJobStarted(value);
   return jobMs === 0 ? Promise.resolve() : sleep(jobMs);
 }
 
@@ -47,13 +50,13 @@ async function connectPolderWorkers(backlog: Backlog): Promise<WorkerPool> {
       };
       const timer = setTimeout(stopAll, limitMs);
       let completedJobs = 0;
-      const handleJob = async (): Promise<void> => {
-        await runJob(backlog);
+      const handleJob = async ({ value }: { value: FlowValue }): Promise<void> => {
+        await runJob(backlog, value);
         if (++completedJobs === jobs) stopAll();
       };
       await Promise.all(
         stores.map((store, index) =>
-          store.queue(queue).work(handleJob, { concurrency, signal: stopControllers[index]?.signal }),
+          store.queue<FlowValue>(queue).work(handleJob, { concurrency, signal: stopControllers[index]?.signal }),
         ),
       );
       clearTimeout(timer);
@@ -68,7 +71,7 @@ async function connectBullmqWorkers(connection: { host: string; port: number }, 
   const options = { connection, concurrency: backlog.concurrency, autorun: false };
   const workers = Array.from(
     { length: backlog.workers },
-    () => new Worker(backlog.queue, () => runJob(backlog), options),
+    () => new Worker<FlowValue>(backlog.queue, ({ data }) => runJob(backlog, data), options),
   );
   await Promise.all(workers.map((worker) => worker.waitUntilReady()));
   return {
@@ -89,7 +92,13 @@ async function connectBullmqWorkers(connection: { host: string; port: number }, 
 
 async function openPolder(): Promise<Library> {
   const store = await connect(endpoints.split(','), { timeout: '30s' });
+  const queues = new Map<string, ReturnType<typeof store.queue>>();
   return {
+    add: (name, value) => {
+      const queue = queues.get(name) ?? store.queue(name);
+      queues.set(name, queue);
+      return queue.add(value);
+    },
     addBacklog: ({ queue, jobs, groups }) => {
       const groupKey = (index: number): string | undefined => (groups === 0 ? undefined : `key-${index % groups}`);
       return store
@@ -114,6 +123,7 @@ async function openBullmq(): Promise<Library> {
     return queue;
   };
   return {
+    add: (queue, value) => getQueue(queue).add('job', value),
     addBacklog: async ({ queue, jobs }) => {
       for (let remaining = jobs; remaining > 0; remaining -= JOBS_PER_BULK_ADD) {
         const length = Math.min(remaining, JOBS_PER_BULK_ADD);
@@ -150,6 +160,17 @@ serveCommands({
   drain: async () => {
     const [timing, done] = await measure(() => pool.drain());
     return { ...timing, done, bytesRead: (sockets ?? []).reduce((sum, socket) => sum + socket.bytesRead, 0) };
+  },
+  startWorkers: async (backlog) => {
+    pool = await library.connectWorkers(backlog);
+    void pool.drain();
+    return true;
+  },
+  flow: async (flow) => {
+    const [timing, latenciesMs] = await measure(() =>
+      runFlow(flow, (addedMs) => library.add(flow.queue, { ...VALUE, addedMs })),
+    );
+    return { ...timing, latenciesMs };
   },
   disconnect: async () => {
     await pool.close();
