@@ -1,5 +1,5 @@
 /** Sliders for N, R and W, and a grid of all combinations of R and W. */
-import type { JSX } from 'preact';
+import { Fragment, type JSX } from 'preact';
 import type { ViewProps } from '../../page/views.ts';
 import { Slider } from '../controls/controls.tsx';
 import { CLUSTER_SIZE_RANGE, type Plan } from './actions.ts';
@@ -77,7 +77,7 @@ const CELL_SIZE = 34;
 const SMALL_CELL_SIZE = 28;
 const MAX_REPLICAS_WITH_LARGE_CELLS = 6;
 const GAP = 3;
-const AXIS_SIZE = 22;
+const AXIS_SIZE = 34;
 const TITLE_HEIGHT = 22;
 
 /** A clickable grid of all quorum sizes. Keyboard users set the same values with the sliders. */
@@ -110,7 +110,20 @@ function QuorumGrid({ cells, plan, onPick }: QuorumGridProps): JSX.Element {
           </g>
         );
       })}
-      <text class="tick" x={AXIS_SIZE + gridSize / 2} y={TITLE_HEIGHT + gridSize + 17} text-anchor="middle">
+      {cells.map((_, index) => {
+        const middle = (index + 0.5) * cellSize;
+        return (
+          <Fragment key={middle}>
+            <text class="tick" x={AXIS_SIZE + middle} y={TITLE_HEIGHT + gridSize + 14} text-anchor="middle">
+              {index + 1}
+            </text>
+            <text class="tick" x={AXIS_SIZE - 9} y={TITLE_HEIGHT + gridSize - middle + 4} text-anchor="middle">
+              {index + 1}
+            </text>
+          </Fragment>
+        );
+      })}
+      <text class="tick" x={AXIS_SIZE + gridSize / 2} y={TITLE_HEIGHT + gridSize + 31} text-anchor="middle">
         W
       </text>
       <text class="tick" x={8} y={TITLE_HEIGHT + gridSize / 2 + 4} text-anchor="middle">
