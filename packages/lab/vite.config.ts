@@ -1,7 +1,8 @@
 /** Builds the page into `dist/`, as static files that work under any base path. */
-import { rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type Plugin } from 'vite';
+import { renderManual } from './manual-pages.ts';
 import { githubPagesUrl, renderPages } from './src/site/pages.ts';
 
 const folder = fileURLToPath(new URL('.', import.meta.url));
@@ -54,7 +55,7 @@ export default defineConfig({
       name: 'remove-old-files',
       apply: 'build',
       buildStart() {
-        for (const name of ['assets', 'lessons', 'sitemap.xml'])
+        for (const name of ['assets', 'docs', 'lessons', 'sitemap.xml'])
           rmSync(`${folder}/dist/${name}`, { recursive: true, force: true });
       },
     },
@@ -72,11 +73,19 @@ function staticPagesPlugin(): Plugin {
       const [lab, lesson] = [bundle['index.html'], bundle['lessons/index.html']];
       if (lab?.type !== 'asset' || lesson?.type !== 'asset') throw new Error('The bundle lacks an HTML template.');
       const templates = { lab: String(lab.source), lesson: String(lesson.source) };
-      for (const [fileName, source] of renderPages(templates, githubPagesUrl(process.env['GITHUB_REPOSITORY']))) {
+      const publicUrl = githubPagesUrl(process.env['GITHUB_REPOSITORY']);
+      const manual = publicUrl === null ? renderManual(templates.lesson, readManual()) : [];
+      for (const [fileName, source] of [...renderPages(templates, publicUrl), ...manual]) {
         const existingAsset = bundle[fileName];
         if (existingAsset?.type === 'asset') existingAsset.source = source;
         else this.emitFile({ type: 'asset', fileName, source });
       }
     },
   };
+}
+
+function readManual(): Map<string, string> {
+  const docs = `${folder}../../docs`;
+  const paths = readdirSync(docs, { recursive: true, encoding: 'utf8' }).filter((path) => path.endsWith('.md'));
+  return new Map(paths.map((path) => [path.replaceAll('\\', '/'), readFileSync(`${docs}/${path}`, 'utf8')]));
 }

@@ -69,6 +69,21 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await page.close();
   });
 
+  // A lab that was built for a website links to the manual there.
+  test('the header leads to the manual, whose links reach their headings', async () => {
+    const page = await lab.open();
+    const link = page.getByRole('link', { name: 'Manual' });
+    if (process.env['GITHUB_REPOSITORY']) {
+      expect(await link.getAttribute('href')).toMatch(/^https:.*\/manual\/$/);
+    } else {
+      await link.click();
+      await page.getByRole('link', { name: 'Job queues' }).click();
+      await page.getByRole('link', { name: 'set a retention' }).click();
+      expect(await page.locator(':target').innerText()).toBe('Set a retention');
+    }
+    await page.close();
+  });
+
   test('switching protocol opens the cluster view, and returning restarts the Dare', async () => {
     const page = await lab.open();
     await page.getByRole('button', { name: /^Raft/ }).click();
@@ -76,7 +91,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await page.getByRole('button', { name: 'Start', exact: true }).click();
     await page.getByRole('button', { name: 'Write x = 1' }).waitFor();
     await page.getByRole('button', { name: /^Paxos/ }).waitFor();
-    await page.getByRole('link', { name: 'Dare' }).click();
+    await page.getByRole('link', { name: 'Break it' }).click();
     await page.getByRole('img', { name: /^Client Ann/ }).waitFor();
     await page.close();
   });

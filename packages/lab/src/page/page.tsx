@@ -254,7 +254,7 @@ function ViewMenu({ view }: Pick<HeaderProps, 'view'>): JSX.Element {
             {name}
           </a>
         ))}
-        {publicUrl !== null && <a href={`${publicUrl}manual/`}>Manual</a>}
+        <a href={publicUrl === null ? 'docs/index.html' : `${publicUrl}manual/`}>Manual</a>
       </div>
     </nav>
   );

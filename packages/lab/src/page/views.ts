@@ -36,7 +36,7 @@ export interface ViewEntry {
 }
 
 export const VIEWS: readonly ViewEntry[] = [
-  { id: 'dare', name: 'Dare', load: () => dare, isListed: true, hasRun: true },
+  { id: 'dare', name: 'Break it', load: () => dare, isListed: true, hasRun: true },
   {
     id: 'cluster',
     name: 'Cluster',
@@ -60,7 +60,7 @@ export const VIEWS: readonly ViewEntry[] = [
   },
   {
     id: 'runs',
-    name: 'Runs',
+    name: 'Traces',
     load: async () => (await import('../views/runs/view.tsx')).view,
     isListed: true,
     hasRun: true,
