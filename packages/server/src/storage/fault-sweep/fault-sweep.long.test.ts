@@ -102,19 +102,28 @@ test('the recorded lives yield a bounded number of faults', () => {
   expect(faults.length).toBeLessThanOrEqual(MAX_RUNS);
 });
 
-test.for(faults.filter((_, i) => i % stride === 0))(
-  '%s is reported, and loses nothing',
-  async ([, site, code], { skip }) => {
-    const firstLife = await runWithFault(site, code);
-    const life = firstLife ?? (await runWithFault({ ...site, isRunning: false }, code));
-    if (life === null) return skip('the operation did not recur');
-    const reports = life.reports.join('\n');
-    if (!BEST_EFFORT.test(`${site.operation} ${site.file}`))
-      expect(reports).toMatch(code === 'ENOSPC' ? /ENOSPC|is (too )?full/ : code);
-    expect(reports).not.toContain('skipEntries');
-    // Space for the WAL index is allocated in advance. An update in place that fails anyway cannot be retried.
-    if (code !== 'EIO' && !site.file.endsWith('-shm') && site.isRunning && life === firstLife)
-      expect(life.stopCount, reports).toBe(0);
-    if (site.operation === 'fsync' && site.file.startsWith('data')) expect(life.stopCount, reports).toBe(1);
-  },
-);
+const sweptFaults = faults.filter((_, i) => i % stride === 0);
+/** Faults whose operation did not recur. Timing decides that, so a few are no failure. */
+const missedFaults: string[] = [];
+
+test.for(sweptFaults)('%s is reported, and loses nothing', async ([title, site, code], { annotate }) => {
+  const firstLife = await runWithFault(site, code);
+  const life = firstLife ?? (await runWithFault({ ...site, isRunning: false }, code));
+  if (life === null) {
+    missedFaults.push(title);
+    await annotate('Not injected, because the operation did not recur.');
+    return;
+  }
+  const reports = life.reports.join('\n');
+  if (!BEST_EFFORT.test(`${site.operation} ${site.file}`))
+    expect(reports).toMatch(code === 'ENOSPC' ? /ENOSPC|is (too )?full/ : code);
+  expect(reports).not.toContain('skipEntries');
+  // Space for the WAL index is allocated in advance. An update in place that fails anyway cannot be retried.
+  if (code !== 'EIO' && !site.file.endsWith('-shm') && site.isRunning && life === firstLife)
+    expect(life.stopCount, reports).toBe(0);
+  if (site.operation === 'fsync' && site.file.startsWith('data')) expect(life.stopCount, reports).toBe(1);
+});
+
+test('at least nine of ten faults were injected', () => {
+  expect(missedFaults.length, missedFaults.join('\n')).toBeLessThanOrEqual(sweptFaults.length / 10);
+});
