@@ -65,7 +65,13 @@ async function runWithStore(
 }
 
 it('the samples in the guides to the store, locks and services compile and behave as documented', async () => {
-  const pages = ['guides/store', 'guides/locks', 'guides/service-discovery', 'guides/testing-with-a-cluster'];
+  const pages = [
+    'guides/store',
+    'reference/client',
+    'guides/locks',
+    'guides/service-discovery',
+    'guides/testing-with-a-cluster',
+  ];
   const samples = (await readSamples(...pages)).map((code) =>
     code
       .replace(/\['10\.0\.0\.1:2379'.*?\]/, 'endpoints')

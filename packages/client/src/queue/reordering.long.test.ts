@@ -1,5 +1,5 @@
 /**
- * Checks the reordering bounds in docs/guides/queues.md: how far jobs may start out of order when several workers share a
+ * Checks the reordering bounds in docs/reference/client.md: how far jobs may start out of order when several workers share a
  * backlog.
  */
 import { expect, onTestFinished, test } from 'vitest';

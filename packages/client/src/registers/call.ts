@@ -1,4 +1,4 @@
-/** One register request with all its attempts, which share a timeout. docs/guides/registers.md lists what is retried. */
+/** One register request with all its attempts, which share a timeout. docs/reference/registers-api.md lists what is retried. */
 import { Failure, Failure_Outcome, type Terms } from '../generated/polder/registers/v1/registers.ts';
 import { GrpcCode, type GrpcError } from '../grpc/status.ts';
 import type { RequestOptions } from '../store/types.ts';

@@ -77,7 +77,7 @@ interface AnyBreakerOptions extends PolicyOptions {
   readonly probeFor?: Duration;
   /**
    * Selects the outcomes that count as failures. By default, an error counts if `isTargetFailure` returns true, and a
-   * returned value never counts.
+   * returned value does not. Inside a `service`, a response such as a 503 is an error.
    */
   readonly on?: OutcomePredicate;
   /** `metrics-only` tracks its state but rejects no call; `forced-closed` never opens. Default: enforcing. */

@@ -1,6 +1,6 @@
 /**
  * Checks that each recipe keeps its promise while a condition lasts. The recipes have their default settings, and the
- * time limits are those of `docs/guides/store.md`.
+ * time limits are those of `recipes/README.md`.
  */
 import { put } from '../../../store/operations.ts';
 import type { LockHandle, ScheduledRun } from '../../../store/types.ts';
