@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { formatInteger, formatQuotient, markdownTable } from '../markdown.ts';
 import { selectNames } from '../options.ts';
 import { Cluster, listContenders, type StoreName } from './cluster.ts';
-import { type LoadSummary, measureAlternating, summarize } from './kv.ts';
+import { type LoadSummary, measureAlternating, summarize, warmUpByCount } from './kv.ts';
 import { LoadGenerator, type Slice } from './load.ts';
 import { createKvRequests, type Operation } from './requests.ts';
 
@@ -126,7 +126,7 @@ async function warmUp(cluster: Cluster, puts: number): Promise<void> {
   const { valueBytes } = BASE_CONFIG;
   const load = await LoadGenerator.start({ cluster, createRequests: createKvRequests, keys: KEYS, valueBytes });
   try {
-    for (let done = 0; done < puts; ) done += (await load.run('put', CALLERS, 1_000)).latenciesMs.length;
+    await warmUpByCount((durationMs) => load.run('put', CALLERS, durationMs), puts, Infinity);
   } finally {
     load.close();
   }

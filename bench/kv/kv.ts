@@ -120,8 +120,12 @@ async function warmUp(generators: readonly LoadGenerator<Operation>[]): Promise<
 }
 
 /** Warms up by request count. A fixed duration would give the slower store less warm-up. */
-export async function warmUpByCount(measure: MeasureSlice, requests: number = WARM_UP.requests): Promise<void> {
-  for (let completedCount = 0, slices = 0; completedCount < requests && slices < WARM_UP.maxSlices; slices++) {
+export async function warmUpByCount(
+  measure: MeasureSlice,
+  requests: number = WARM_UP.requests,
+  maxSlices: number = WARM_UP.maxSlices,
+): Promise<void> {
+  for (let completedCount = 0, slices = 0; completedCount < requests && slices < maxSlices; slices++) {
     completedCount += (await measure(WARM_UP.sliceMs)).latenciesMs.length;
   }
 }

@@ -1,5 +1,6 @@
 /** The command `flow` of `queue-process.ts`: jobs arrive one by one at a queue whose workers are mostly idle. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { waitFor } from '@polder/test-support/waiting';
 import type { Flow } from './commands.ts';
 
 export interface FlowValue {
@@ -27,7 +28,6 @@ export async function runFlow(
     adds.push(add(performance.now()));
   }
   await Promise.all(adds);
-  const signal = AbortSignal.timeout(30_000);
-  while (latenciesMs.length < jobs) await sleep(10, undefined, { signal });
+  await waitFor('all jobs to start', () => latenciesMs.length >= jobs, { timeoutMs: 30_000, pollMs: 10 });
   return latenciesMs;
 }
