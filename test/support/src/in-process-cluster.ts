@@ -157,3 +157,11 @@ async function addressesFor(transport: NonNullable<ClusterLayout['transport']>):
   const members = await loopbackMembers(3);
   return transport === 'tcp' ? members : members.map(({ name, id, clientPort }) => ({ name, id, clientPort }));
 }
+
+/** Resolves with the reason why a member stops. Its peers may reject it before or after its start has resolved. */
+export function waitForStop(starting: Promise<{ readonly stopped: Promise<unknown> }>): Promise<unknown> {
+  return starting.then(
+    (member) => member.stopped,
+    (error: unknown) => error,
+  );
+}

@@ -7,6 +7,7 @@ import { PutRequest, RangeRequest, RangeResponse } from '@polder/client/generate
 import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { waitForStop } from '@polder/test-support/in-process-cluster';
 import { freePort, loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
@@ -135,12 +136,7 @@ describe('a member', () => {
     for (const other of [m2, m3]) expect(await get(await connect(other), 'key')).toBe('value');
     await stop(m3);
     await rm(join(directory, 'm3'), { recursive: true });
-    // The member may detect the empty directory during startup or afterwards, so accept the error at either point.
-    const stopReason = await start(members, 'm3').then(
-      (wiped) => wiped.stopped,
-      (error: unknown) => error,
-    );
-    expect(stopReason).toMatchObject({ code: 'DirectoryReplaced' });
+    expect(await waitForStop(start(members, 'm3'))).toMatchObject({ code: 'DirectoryReplaced' });
     await put(client, 'key', 'later');
     expect(await get(client, 'key')).toBe('later');
   });

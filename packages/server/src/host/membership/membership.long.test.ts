@@ -18,7 +18,7 @@ import {
 import { GrpcClient } from '@polder/client/grpc/client';
 import { utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { closeMembers, STABLE_TIMING, startTrackedMember } from '@polder/test-support/in-process-cluster';
+import { closeMembers, STABLE_TIMING, startTrackedMember, waitForStop } from '@polder/test-support/in-process-cluster';
 import { freePort } from '@polder/test-support/ports';
 import { retryOnUnknownOutcome } from '@polder/test-support/waiting';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -227,8 +227,7 @@ describe('a cluster that grows and shrinks', () => {
     await add(one, two.self, true);
     await two.member.close();
     await rm(join(directory, 'm2-2'), { recursive: true });
-    const wipedMember = await start(two.self, [two.self], true);
-    expect(await wipedMember.stopped).toMatchObject({ code: 'DirectoryReplaced' });
+    expect(await waitForStop(start(two.self, [two.self], true))).toMatchObject({ code: 'DirectoryReplaced' });
   });
 
   it('reserves a non-voting slot for a member that starts later, and binds it to one data directory (R26)', async () => {
@@ -250,7 +249,7 @@ describe('a cluster that grows and shrinks', () => {
 
     await two.close();
     await rm(join(directory, 'm2-2'), { recursive: true });
-    expect(await (await start(lateMember, [lateMember], true)).stopped).toMatchObject({ code: 'DirectoryReplaced' });
+    expect(await waitForStop(start(lateMember, [lateMember], true))).toMatchObject({ code: 'DirectoryReplaced' });
   });
 
   it('can add a stopped member, which can then start without the join option', async () => {
@@ -357,8 +356,8 @@ describe('a membership change', () => {
     await expect(remove(one, 'm2')).rejects.toThrow('etcdserver: unhealthy cluster');
     await remove(one, 'm3');
     expect((await listMembers(two.member)).map(({ name }) => name)).toEqual(['m1', 'm2']);
-    const restarted = await start(three.self, [three.self], true);
-    expect(await restarted.stopped, 'm3 learns of its removal from a peer').toMatchObject({ code: 'Removed' });
+    const stopReason = await waitForStop(start(three.self, [three.self], true));
+    expect(stopReason, 'm3 learns of its removal from a peer').toMatchObject({ code: 'Removed' });
   });
 
   it('transfers leadership to the requested member', async () => {
