@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, expect, test } from 'vitest';
@@ -116,4 +116,28 @@ test('a renamed directory keeps its files, and a new directory with the old name
   await disk.fileSystem.mkdir(dataDirectory);
   cutPower();
   expect([readdirSync(dataDirectory), readdirSync(join(directory, 'aside'))]).toEqual([[], ['log']]);
+});
+
+test('overlapping syncs of two directories make the files of both durable', async () => {
+  await disk.fileSystem.mkdir(join(dataDirectory, 'registers'));
+  await append('log', 'first', true);
+  await append('registers/log', 'second', true);
+  const data = new UnsyncedData(dataDirectory, syncRecordPath);
+  const finishFirst = data.beforeDirectorySync(dataDirectory);
+  const finishSecond = data.beforeDirectorySync(join(dataDirectory, 'registers'));
+  finishFirst();
+  finishSecond();
+  cutPower();
+  expect([readContent('log'), readContent('registers/log')]).toEqual(['first', 'second']);
+});
+
+test('a directory sync that finishes late does not undo a later one', async () => {
+  await append('old', 'text', true);
+  const data = new UnsyncedData(dataDirectory, syncRecordPath);
+  const finishFirst = data.beforeDirectorySync(dataDirectory);
+  renameSync(join(dataDirectory, 'old'), join(dataDirectory, 'new'));
+  data.beforeDirectorySync(dataDirectory)();
+  finishFirst();
+  cutPower();
+  expect(readdirSync(dataDirectory)).toEqual(['new']);
 });

@@ -35,6 +35,8 @@ export class UnsyncedData {
   readonly #dataDirectory: string;
   readonly #recordDirectory: string;
   readonly #record: SyncRecord;
+  /** The entries that each unfinished directory sync has captured, oldest first. Their hard links must stay. */
+  #pendingSyncs: { directory: string; inodesByName: Record<string, number> }[] = [];
 
   /** `recordDirectory` must be on the same disk as `dataDirectory`. */
   constructor(dataDirectory: string, recordDirectory: string) {
@@ -85,7 +87,13 @@ export class UnsyncedData {
     for (const [name, inode] of Object.entries(inodesByName)) {
       if (!linkedInodes.has(inode)) linkSync(join(directory, name), join(this.#recordDirectory, String(inode)));
     }
+    const sync = { directory, inodesByName };
+    this.#pendingSyncs.push(sync);
     return () => {
+      const position = this.#pendingSyncs.indexOf(sync);
+      if (position < 0) return;
+      // A sync supersedes the earlier ones of its directory, which may finish later or have failed.
+      this.#pendingSyncs = this.#pendingSyncs.filter((other, i) => i > position || other.directory !== directory);
       this.#record.names[directory] = inodesByName;
       this.#saveRecord();
       this.#removeUnusedLinks();
@@ -111,11 +119,10 @@ export class UnsyncedData {
   }
 
   #removeUnusedLinks(): void {
-    const durableInodes = new Set(
-      Object.values(this.#record.names).flatMap((inodesByName) => Object.values(inodesByName)),
-    );
+    const listings = [...Object.values(this.#record.names), ...this.#pendingSyncs.map((sync) => sync.inodesByName)];
+    const usedInodes = new Set(listings.flatMap((inodesByName) => Object.values(inodesByName)));
     for (const name of readdirSync(this.#recordDirectory)) {
-      if (!/^\d+$/.test(name) || durableInodes.has(Number(name))) continue;
+      if (!/^\d+$/.test(name) || usedInodes.has(Number(name))) continue;
       rmSync(join(this.#recordDirectory, name), { force: true });
     }
   }
