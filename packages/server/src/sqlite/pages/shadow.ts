@@ -102,15 +102,14 @@ export class Shadow {
 
   #findDifferences(pages: readonly NumberedPage[]): number[] {
     const { pageSize } = this.#replica;
+    const pageNumbers = pages.map(([pageNumber]) => pageNumber);
+    // Stale pages are rewritten without being read, which makes the disk remap an unreadable sector.
+    if (pageNumbers.every((pageNumber) => this.#stalePages.has(pageNumber))) return pageNumbers;
     let shadowPages: Buffer;
     try {
-      shadowPages = this.#readPages(pages[0]?.[0] ?? 1, pages.length);
+      shadowPages = this.#readPages(pageNumbers[0] ?? 1, pages.length);
     } catch (error) {
-      if (classifyError(error) !== 'damage') throw error;
-      // The first failure is reported. The retry rewrites the pages, which makes the disk remap an unreadable sector.
-      const pageNumbers = pages.map(([pageNumber]) => pageNumber);
-      if (pageNumbers.every((pageNumber) => this.#stalePages.has(pageNumber))) return pageNumbers;
-      this.markStale(pageNumbers);
+      if (classifyError(error) === 'damage') this.markStale(pageNumbers);
       throw error;
     }
     const isEqual = (page: Uint8Array, index: number): boolean =>
