@@ -11,6 +11,7 @@ import { describeMachine, median } from './kv/kv.ts';
 import { LoadGenerator } from './kv/load.ts';
 import { createKvRequests } from './kv/requests.ts';
 import { formatCompact, formatInteger, markdownTable } from './markdown.ts';
+import { quantile } from './statistics.ts';
 
 const VALUE = new Uint8Array(256).fill(0x61);
 const WARM_UP_CONCURRENCY = 1024;
@@ -121,16 +122,14 @@ export async function measureSlice(
 
 /** Throughput and CPU are medians over the slices. Latency percentiles are computed over all proposals. */
 function toRow(kind: EmbeddedKind, concurrency: number, slices: readonly Slice[]): EmbeddedRow {
-  const latenciesMs = Float64Array.from(slices.flatMap((each) => each.latenciesMs)).sort();
-  const quantile = (fraction: number): number =>
-    latenciesMs[Math.min(latenciesMs.length - 1, Math.floor(latenciesMs.length * fraction))] ?? 0;
+  const latenciesMs = slices.flatMap((each) => each.latenciesMs);
   const medianOverSlices = (measure: (each: Slice) => number): number => median(slices.map(measure));
   return {
     kind,
     concurrency,
     opsPerSecond: medianOverSlices((each) => each.latenciesMs.length / each.seconds),
-    p50Ms: quantile(0.5),
-    p99Ms: quantile(0.99),
+    p50Ms: quantile(latenciesMs, 0.5),
+    p99Ms: quantile(latenciesMs, 0.99),
     leaderCpuUs: medianOverSlices((each) => (each.leaderCpuMs * 1_000) / each.latenciesMs.length),
     followersCpuUs: medianOverSlices((each) => (each.followersCpuMs * 1_000) / each.latenciesMs.length),
   };

@@ -3,11 +3,13 @@
  * the checkout in `--against`. In each round, the stores are measured one after the other, each for one short period
  * (a slice). `callers` is the number of concurrent clients.
  */
+
 import { statfsSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { etcdVersion } from '@polder/test-support/etcd-process';
 import { formatInteger, formatQuotient, markdownTable } from '../markdown.ts';
 import type { BenchOptions } from '../options.ts';
+import { quantile } from '../statistics.ts';
 import { Cluster, listContenders } from './cluster.ts';
 import { LoadGenerator, type Slice } from './load.ts';
 import { createKvRequests, type Operation } from './requests.ts';
@@ -173,14 +175,12 @@ function mergeSlices(slices: readonly Slice[]): Slice {
 
 /** Throughput and CPU are medians over the slices. Latency percentiles are computed over all requests. */
 export function summarize(slices: readonly Slice[]): LoadSummary {
-  const latenciesMs = mergeSlices(slices).latenciesMs.sort();
-  const count = latenciesMs.length;
-  const quantile = (fraction: number): number => latenciesMs[Math.min(count - 1, Math.floor(count * fraction))] ?? 0;
+  const { latenciesMs } = mergeSlices(slices);
   const medianOverSlices = (measure: (slice: Slice) => number): number => median(slices.map(measure));
   return {
     opsPerSecond: medianOverSlices(({ latenciesMs: { length }, seconds }) => length / seconds),
-    p50Ms: quantile(0.5),
-    p99Ms: quantile(0.99),
+    p50Ms: quantile(latenciesMs, 0.5),
+    p99Ms: quantile(latenciesMs, 0.99),
     serverCpuUs: medianOverSlices((slice) => (slice.serverCpuMs * 1_000) / slice.latenciesMs.length),
     loaderCpuUs: medianOverSlices((slice) => (slice.loaderCpuMs * 1_000) / slice.latenciesMs.length),
     loaderShare: medianOverSlices(({ loaderCpuMs, serverCpuMs }) => loaderCpuMs / (loaderCpuMs + serverCpuMs)),

@@ -1,6 +1,8 @@
 /** Compares measurements of a real cluster with the predictions of `polder plan`. */
+
 import type { PlanReport } from '@polder/core/simulation';
-import { type Calibration, estimateDiskMs, quantile } from './calibration.ts';
+import { quantile } from '../statistics.ts';
+import { type Calibration, estimateDiskMs } from './calibration.ts';
 
 const QUANTILES = [0.5, 0.9, 0.99] as const;
 

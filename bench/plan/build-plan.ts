@@ -2,9 +2,11 @@
  * Runs the latency predictor (`polder plan`) on the calibration data. The model has three regions, each with one member
  * and one client.
  */
+
 import { REGISTER_TIMING } from '@polder/core/registers';
 import { type Latency, Plan, type PlanReport } from '@polder/core/simulation';
-import { type Calibration, estimateDiskMs, linkName, quantile } from './calibration.ts';
+import { quantile } from '../statistics.ts';
+import { type Calibration, estimateDiskMs, linkName } from './calibration.ts';
 
 const REQUESTS = 6_000;
 const PROBES = 600;

@@ -1,4 +1,5 @@
 /** Measurements of the individual components of request latency. They are the input of the latency predictor. */
+import { quantile } from '../statistics.ts';
 
 /** Samples in milliseconds. */
 export interface Calibration {
@@ -25,9 +26,4 @@ export function estimateDiskMs({ weakWriteMs, eventualWriteMs }: Calibration): [
 
 export function linkName(a: string, b: string): string {
   return [a, b].sort().join('–');
-}
-
-export function quantile(samples: readonly number[], fraction: number): number {
-  const sorted = [...samples].sort((a, b) => a - b);
-  return sorted[Math.min(sorted.length - 1, Math.floor(fraction * sorted.length))] ?? Number.NaN;
 }

@@ -1,6 +1,8 @@
 /** Measures what idle workers cost, in a steady flow of jobs. The peer is BullMQ, or the checkout in `--against`. */
+
 import { formatQuotient, markdownTable } from '../markdown.ts';
 import type { BenchOptions } from '../options.ts';
+import { quantile } from '../statistics.ts';
 import { type QueueUnderTest, startComparedQueues, stopComparedQueues } from './compared-queues.ts';
 import { redisVersion } from './redis.ts';
 
@@ -76,10 +78,9 @@ async function runTurn(
 }
 
 function summarizeTurns(turns: readonly Turn[]): FlowFigures {
-  const latenciesMs = Float64Array.from(turns.flatMap((turn) => turn.latenciesMs)).sort();
-  const quantile = (fraction: number): number => latenciesMs[Math.floor(latenciesMs.length * fraction)] ?? 0;
+  const latenciesMs = turns.flatMap((turn) => turn.latenciesMs);
   const cpuMs = turns.reduce((sum, turn) => sum + turn.cpuMs, 0) / latenciesMs.length;
-  return { cpuMs, p50Ms: quantile(0.5), p99Ms: quantile(0.99) };
+  return { cpuMs, p50Ms: quantile(latenciesMs, 0.5), p99Ms: quantile(latenciesMs, 0.99) };
 }
 
 export function formatQueueFlowTable({ peer, rows }: FlowReport): string {
