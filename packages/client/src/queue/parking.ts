@@ -97,7 +97,7 @@ export class Parking {
   limitPrefetch(demand: Demand): Demand {
     const { parkedCount, workerCount } = this.#scope.registration;
     if (parkedCount === 0) return demand;
-    const share = Math.floor(this.#index.lanes().flat().length / (workerCount + parkedCount));
+    const share = Math.floor(this.#index.size / (workerCount + parkedCount));
     return { ...demand, total: Math.min(demand.total, Math.max(demand.freeSlots, share)) };
   }
 

@@ -80,6 +80,11 @@ export class ReadyIndex {
     }));
   }
 
+  /** The number of entries in the view. */
+  get size(): number {
+    return this.#candidates.size;
+  }
+
   /** Whether the index has entries beyond those in the view. */
   get hasMore(): boolean {
     return this.#lanes.some(({ hasMore }) => hasMore);
