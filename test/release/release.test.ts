@@ -14,6 +14,7 @@ import { readRepository, rewriteLinks } from '../../scripts/repository.ts';
 interface Manifest {
   readonly name: string;
   readonly version: string;
+  readonly files: readonly string[];
   readonly dependencies?: Record<string, string>;
   readonly devDependencies?: Record<string, string>;
 }
@@ -41,6 +42,15 @@ test('packages, internal dependencies, the lock file and the changelog agree on 
   expect([
     ...new Set([...packages.map((each) => each.version), ...lockedVersions, ...dependencyVersions, changelogVersion]),
   ]).toEqual([version]);
+});
+
+// npm 12 turns each match of a pattern into a rule, and tests every file against every rule. That stalls an installation.
+test('a git installation names the folders of each package, instead of matching their files', () => {
+  const listIncluded = (folder: string) => readManifest(folder).files.filter((entry) => !entry.startsWith('!'));
+  const folders = PACKAGES.flatMap((name) =>
+    listIncluded(`packages/${name}`).map((entry) => `packages/${name}/${entry}`),
+  );
+  expect(listIncluded('.').toSorted()).toEqual(['packages/*/package.json', ...folders].toSorted());
 });
 
 test('CONTRIBUTING.md lists the releases that the tests use', () => {
