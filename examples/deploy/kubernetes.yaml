@@ -54,7 +54,7 @@ spec:
               podAffinityTerm: { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: polder } } }
       containers:
         - name: polder
-          image: polder:0.5.0
+          image: polder:0.6.0
           imagePullPolicy: IfNotPresent
           env:
             - { name: POLDER_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
