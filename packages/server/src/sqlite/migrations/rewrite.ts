@@ -106,11 +106,19 @@ export class Rewriter {
       this.#enterStage('waiting', () => 0);
       await member.waiters.until(isReady, { signal: this.#signal });
       const { machine } = member;
-      // An error recurs in the attempt, which handles it.
-      if (machine !== null) await this.#lock.catchUpIfIdle(machine.shadow).catch(() => undefined);
+      if (machine !== null) await this.#prepareShadow(machine);
       return this.#lock.withLock(this.#signal, () => this.#attempt(rewrite));
     };
     for (let isDone = false; !isDone; ) isDone = await this.#withRetries(attempt);
+  }
+
+  /** Only logs an error, because the attempt updates the shadow again, and fails if the error lasts. */
+  async #prepareShadow(machine: SqliteMachine): Promise<void> {
+    try {
+      await this.#lock.catchUpIfIdle(machine.shadow);
+    } catch (error) {
+      if (machine.isUsable) this.#member.logger.warn({ err: error }, 'updating the shadow failed and will be retried');
+    }
   }
 
   async #withRetries<Value>(attempt: () => Promise<Value>): Promise<Value> {
