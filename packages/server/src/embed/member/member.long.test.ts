@@ -69,13 +69,14 @@ async function get(client: GrpcClient, key: string): Promise<string | undefined>
   return found === undefined ? undefined : Buffer.from(found.value).toString();
 }
 
-/** A file system whose fdatasync can be delayed. */
+/** A file system that can delay an fdatasync of the consensus log. Writes wait for no other file. */
 function createGatedFileSystem(): { fileSystem: FileSystem; holdNextSync: () => Promise<() => void> } {
   let onSync: ((release: () => void) => void) | null = null;
   const fileSystem: FileSystem = {
     ...realFileSystem,
     open: async (path, mode) => {
       const file = await realFileSystem.open(path, mode);
+      if (!path.endsWith('.wal') || path.includes('registers')) return file;
       return {
         write: (...write) => file.write(...write),
         read: (...read) => file.read(...read),
