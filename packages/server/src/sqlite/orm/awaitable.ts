@@ -25,17 +25,21 @@ export function copyPlain(awaitable: object): object {
 }
 
 export interface PromiseObserver {
-  /** Called for each read of a property that no promise has. */
+  /** Called for each read of a property that the promise lacks. */
   onColumnRead(name: string): void;
-  /** `isReturned` means that its only use so far is to resolve another promise, as `return` does in an async function. */
-  onUse(isReturned: boolean): void;
+  /** Called when `then`, `catch` or `finally` is read. Returns the function for the time when that method is called. */
+  prepareUse(): UsePromise;
 }
 
+/** `isReturned` means that its only use so far is to resolve another promise, as `return` does in an async function. */
+export type UsePromise = (isReturned: boolean) => Promise<unknown>;
+
 /**
- * Returns a promise that reports how it is used. ECMAScript defines the difference: `await` first reads a promise's
- * `constructor` (PromiseResolve), and `return` reads only `then`, which it calls later (NewPromiseResolveThenableJob).
+ * Returns a promise that reports how it is used, and that has the other properties of `base`. ECMAScript defines the
+ * difference: `await` first reads a promise's `constructor` (PromiseResolve), and `return` reads only `then`, which it
+ * calls later (NewPromiseResolveThenableJob).
  */
-export function observePromise(promise: Promise<unknown>, observer: PromiseObserver): object {
+export function observePromise(observer: PromiseObserver, base: object = Object.create(Promise.prototype)): object {
   let isOnlyReturned = true;
   const get = (target: object, key: string | symbol): unknown => {
     if (key === 'constructor') {
@@ -45,12 +49,12 @@ export function observePromise(promise: Promise<unknown>, observer: PromiseObser
     }
     if (typeof key === 'string' && !(key in target)) observer.onColumnRead(key);
     if (!PROMISE_METHODS.includes(key as 'then')) return Reflect.get(target, key);
+    const use = observer.prepareUse();
     let isLater = false;
     queueMicrotask(() => (isLater = true));
-    return (...handlers: []) => {
-      observer.onUse((isOnlyReturned &&= isLater));
-      return promise[key as 'then'](...handlers);
-    };
+    return (...handlers: []) => use((isOnlyReturned &&= isLater))[key as 'then'](...handlers);
   };
-  return Object.setPrototypeOf(Promise.resolve(), new Proxy(Object.create(Promise.prototype) as object, { get }));
+  // TypeScript's `await` for old targets looks like a `return` unless its operand is an instance of `Promise`.
+  const prototype = new Proxy(base, { get, getPrototypeOf: () => Promise.prototype });
+  return Object.setPrototypeOf(Promise.resolve(), prototype);
 }

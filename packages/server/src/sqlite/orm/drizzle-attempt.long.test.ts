@@ -24,6 +24,8 @@ const readNames = async (orm) => (await orm.select().from(log).orderBy(log.id)).
 const insert = (tx, name) => tx.insert(log).values({ name });
 const insertRaw = (tx, name) => tx.run(sql`insert into log (name) values (${name})`);
 const find = (tx, name) => tx.select().from(log).where(eq(log.name, name));
+const findRaw = (tx, name) => tx.get(sql`select * from log where name = ${name}`);
+const adoptAsTypeScript = (value) => (value instanceof Promise ? value : new Promise((resolve) => resolve(value)));
 
 const QUERIES = {
   insert: (tx, name) => insert(tx, name).run(),
@@ -48,7 +50,7 @@ function describeResult(value) {
 }
 
 /** Yields each query, and gets its result back from one of the `STYLES`. Every result ends up in the database. */
-function* runSteps(tx, steps, toCallback) {
+function* runSteps(tx, steps, toCallback, describe) {
   let value;
   for (const { query, name, nested, isCaught } of steps) {
     try {
@@ -57,10 +59,9 @@ function* runSteps(tx, steps, toCallback) {
       if (!isCaught) throw error;
       value = 'caught';
     }
-    yield insert(tx, sql`(select max(id) from log) || ${describeResult(value)}`).run();
+    yield insert(tx, sql`(select max(id) from log) || ${describe(value)}`).run();
   }
-  // Returning a promise awaits it, and nothing shows that it was tested before.
-  return value instanceof Promise ? null : value;
+  return value;
 }
 
 function runAtOnce(steps) {
@@ -102,22 +103,39 @@ function arbitraryProgram(styles, mayCatch, depth = 2) {
   });
 }
 
+/** No proxy can notice these tests. */
+const describeUnnoticed = (value) => JSON.stringify([typeof value, !value, Array.isArray(value)]);
+const forgetfulProgram = arbitraryProgram(['synchronous'], false).map(({ steps }) => ({ style: 'forgetful', steps }));
+
 it.each([
-  ['synchronous code does what it does on better-sqlite3', ['synchronous'], false, false],
-  ['code that awaits everything does the same', ['async', 'wrapped', 'transpiled', 'chained'], true, false],
-  ['any mixture does the same, or fails and changes nothing', Object.keys(STYLES), true, true],
-])('%s', async (_, styles, mayCatch, mayRefuse) => {
+  ['synchronous code does what it does on better-sqlite3', arbitraryProgram(['synchronous'], false), {}],
+  [
+    'code that awaits everything does the same',
+    arbitraryProgram(['async', 'wrapped', 'transpiled', 'chained'], true),
+    {},
+  ],
+  [
+    'any mixture does the same, or fails and changes nothing',
+    arbitraryProgram(Object.keys(STYLES), true),
+    { mayRefuse: true },
+  ],
+  [
+    'so does an async callback that tests its results without any await',
+    forgetfulProgram,
+    { mayRefuse: true, describe: describeUnnoticed },
+  ],
+])('%s', async (_, programs, { mayRefuse = false, describe = describeResult }) => {
   const orm = await start();
   const plain = plainDrizzle(new Database(':memory:').exec(CREATE_TABLE), { schema: { log } });
   const run = async (database, program) => {
     const toCallback = ({ style, steps }) =>
-      STYLES[database === plain ? 'synchronous' : style]((tx) => runSteps(tx, steps, toCallback));
+      STYLES[database === plain ? 'synchronous' : style]((tx) => runSteps(tx, steps, toCallback, describe));
     await database.delete(log);
     await insert(database, 'c');
     const result = await (async () => database.transaction(toCallback(program)))().then(describeResult, () => 'failed');
     return { result, names: await readNames(database) };
   };
-  const property = fc.asyncProperty(arbitraryProgram(styles, mayCatch), async (program) => {
+  const property = fc.asyncProperty(programs, async (program) => {
     const actual = await run(orm, program);
     const isRefused = mayRefuse && actual.result === 'failed';
     expect(actual).toEqual(isRefused ? { result: 'failed', names: ['c'] } : await run(plain, program));
@@ -153,6 +171,30 @@ it.each([
     'gets a missing row from a helper',
     async (tx) => void ((await (async () => find(tx, 'a').get())()) ?? (await insert(tx, 'a'))),
   ],
+  [
+    'awaits a missing row of findFirst',
+    async (tx) => (insert(tx, 'a').run(), await tx.query.log.findFirst({ offset: 1 })),
+  ],
+  ['awaits a missing row of raw SQL', async (tx) => (insert(tx, 'a').run(), await findRaw(tx, 'b'))],
+  ['executes raw SQL without a row', async (tx) => (insert(tx, 'a').run(), await findRaw(tx, 'b').execute())],
+  [
+    'awaits raw SQL without a row as TypeScript does for old targets',
+    (tx) => new Promise((resolve) => (insert(tx, 'a').run(), adoptAsTypeScript(findRaw(tx, 'b')).then(resolve))),
+  ],
+  ['returns a nested transaction', async (tx) => tx.transaction((nested) => insertRaw(nested, 'a'))],
+  [
+    'returns a nested transaction without a result',
+    async (tx) =>
+      tx.transaction((nested) => {
+        insertRaw(nested, 'a');
+      }),
+  ],
+  ['returns raw SQL', async (tx) => insertRaw(tx, 'a')],
+  ['awaits a helper that returns raw SQL', async (tx) => void (await (async () => insertRaw(tx, 'a'))())],
+  [
+    'gets several missing rows from a helper at once',
+    async (tx) => (insert(tx, 'a').run(), await Promise.all(['b', 'c'].map(async (name) => find(tx, name).get()))),
+  ],
   ['chains raw SQL', (tx) => insertRaw(tx, 'a').then(() => find(tx, 'b').get())],
   ['passes raw SQL to Promise.all', (tx) => Promise.all([insertRaw(tx, 'a'), tx.run(sql`select 1`)])],
   [
@@ -169,10 +211,12 @@ it.each([
   expect([runs, await readNames(orm)]).toEqual([1, ['a']]);
 });
 
-it.each([
+const GETTERS = [
   ['builder', (tx, name) => find(tx, name).get()],
-  ['raw', (tx, name) => tx.get(sql`select * from log where name = ${name}`)],
-])('synchronous code may return a row if it exists, and otherwise create it: %s', async (_, get) => {
+  ['raw', findRaw],
+];
+
+it.each(GETTERS)('synchronous code may return a row if it exists, and otherwise create it: %s', async (_, get) => {
   const orm = await start();
   const getOrCreate = (tx, names) => {
     const name = names.pop();
@@ -187,17 +231,31 @@ it.each([
   expect(await readNames(orm)).toEqual([null, 'a', null, null, 'b']);
 });
 
-it('an async callback without any await may return a row if it exists, and otherwise create it', async () => {
+it.each(GETTERS)('an async callback without any await may return a row or else create it: %s', async (_, get) => {
   const orm = await start();
   const getOrCreate = async (tx, name) => {
     insert(tx, null).run();
-    return find(tx, name).get() || find(tx, name.toUpperCase()).get() || insert(tx, name).returning().get();
+    return get(tx, name) || get(tx, name.toUpperCase()) || insert(tx, name).returning().get();
   };
   const named = orm.namedTransaction('getOrCreate', getOrCreate);
   expect([await named('a'), await named('a')]).toEqual(Array(2).fill({ id: 2, name: 'a' }));
-  expect(await orm.transaction(async (tx) => (insert(tx, 'b').run(), find(tx, 'c').get()))).toBeUndefined();
+  expect(await orm.transaction(async (tx) => (insert(tx, 'b').run(), get(tx, 'c')))).toBeUndefined();
   expect(await readNames(orm)).toEqual([null, 'a', null, 'b']);
 });
+
+it.each(GETTERS)(
+  'an async callback without any await may return a row after it has acted on it: %s',
+  async (_, get) => {
+    const orm = await start();
+    const toggle = async (tx) => {
+      const before = get(tx, 'a');
+      (before ? tx.delete(log) : insert(tx, 'a')).run();
+      return before;
+    };
+    expect([await orm.transaction(toggle), await readNames(orm)]).toEqual([undefined, ['a']]);
+    expect([await orm.transaction(toggle), await readNames(orm)]).toEqual([{ id: 1, name: 'a' }, []]);
+  },
+);
 
 it('a nested synchronous transaction has run before the code that follows it', async () => {
   const orm = await start();
@@ -221,6 +279,15 @@ it.each([
       const row = find(tx, 'x').get();
       await insert(tx, `${row.id}`);
       return row;
+    },
+    'MissingAwait',
+  ],
+  [
+    'reads the rows of raw SQL before it awaits them',
+    async (tx) => {
+      const rows = tx.all(sql`select * from log where name = 'x'`);
+      if (rows.length === 0) await insert(tx, 'x');
+      return await rows;
     },
     'MissingAwait',
   ],

@@ -13,7 +13,8 @@ import { ignoreRejection, isThenable } from '../../embed/state-machine/callbacks
 import type { SQLInputValue, Sql, StatementResult } from '../index.ts';
 import { executeStatement } from '../sql/execute.ts';
 import { afterMicrotasks } from '../write/transaction-runner.ts';
-import { canMakeAwaitable, copyPlain, makeAwaitable, observePromise } from './awaitable.ts';
+import { canMakeAwaitable, copyPlain, makeAwaitable, observePromise, type PromiseObserver } from './awaitable.ts';
+import { ReturnedQueries } from './returned-queries.ts';
 import { Savepoints } from './savepoints.ts';
 import { finishTransaction } from './transaction.ts';
 
@@ -43,6 +44,12 @@ interface Invocation {
   dependsOnStyle: boolean;
 }
 
+interface AwaitOptions {
+  /** If true, only an error must be awaited. */
+  readonly hasNoResult?: boolean;
+  readonly prepareUse?: PromiseObserver['prepareUse'] | undefined;
+}
+
 /** Repeats `run` until every callback has run in its own style. Each callback or query causes at most one repetition. */
 export async function runAttempts(sql: Sql, run: (attempt: Attempt) => unknown): Promise<unknown> {
   const asyncBySource = new Map<string, boolean>();
@@ -50,7 +57,7 @@ export async function runAttempts(sql: Sql, run: (attempt: Attempt) => unknown):
   const plainQueries = new Set<number>();
   sql.prepare('savepoint polder_attempt').run();
   for (;;) {
-    const attempt = new Attempt(sql, asyncBySource, plainQueries);
+    const attempt = new Attempt(sql, asyncBySource, new ReturnedQueries(plainQueries));
     const [outcome] = await Promise.allSettled([(async () => await run(attempt))()]);
     const misjudged = attempt.abandonIfMisjudged();
     if (misjudged !== undefined) {
@@ -58,18 +65,15 @@ export async function runAttempts(sql: Sql, run: (attempt: Attempt) => unknown):
       const source = String(misjudged.callback);
       if (asyncBySource.has(source)) throw firstError ?? missingAwaitError('mixes promises with synchronous code');
       asyncBySource.set(source, misjudged.provedAsync);
-    } else if (attempt.abandonIfMissingRowReturned(outcome)) plainQueries.add(attempt.queryCount);
-    else return attempt.finish(outcome);
+    } else if (!attempt.abandonIfInDoubt(outcome)) return attempt.finish(outcome);
     sql.prepare('rollback to polder_attempt').run();
   }
 }
 
 export class Attempt {
-  queryCount = 0;
-  /** The numbers of the queries whose missing row is `undefined` in every style. */
-  readonly #plainQueries: ReadonlySet<number>;
   readonly #sql: Sql;
   readonly #asyncBySource: ReadonlyMap<string, boolean>;
+  readonly #returnedQueries: ReturnedQueries;
   readonly #savepoints = new Savepoints(async (text, values) =>
     // What an abandoned attempt has left running never continues.
     this.#isAbandoned ? new Promise<never>(() => undefined) : this.#execute(text, values),
@@ -84,25 +88,24 @@ export class Attempt {
   readonly #misjudged: Invocation[] = [];
   #invocation: Invocation | null = null;
   #isAbandoned = false;
-  /** The promise of the last query, if that found no row. */
-  #lastMissingRow: object | null = null;
-  #isMissingRowReturned = false;
-  #hasAwaited = false;
 
-  constructor(sql: Sql, asyncBySource: ReadonlyMap<string, boolean>, plainQueries: ReadonlySet<number>) {
-    this.#plainQueries = plainQueries;
+  constructor(sql: Sql, asyncBySource: ReadonlyMap<string, boolean>, returnedQueries: ReturnedQueries) {
     this.#sql = sql;
     this.#asyncBySource = asyncBySource;
+    this.#returnedQueries = returnedQueries;
   }
 
   /** Calls the callback of the transaction, or of a nested one. */
   call(callback: Callback, ...args: unknown[]): unknown {
     const outer = this.#invocation;
+    const { isCallbackStarting } = this.#returnedQueries;
     this.#invocation = null;
+    this.#returnedQueries.isCallbackStarting = true;
     try {
       return types.isAsyncFunction(callback) ? callback(...(args as never[])) : this.#observe(callback, args);
     } finally {
       this.#invocation = outer;
+      this.#returnedQueries.isCallbackStarting = isCallbackStarting;
     }
   }
 
@@ -110,9 +113,7 @@ export class Attempt {
     if (this.#isAsync()) this.#onReordered();
     // The style is fixed by now, so the logger may create promises.
     log();
-    this.queryCount++;
-    this.#lastMissingRow = null;
-    this.#isMissingRowReturned = false;
+    const isPlain = this.#returnedQueries.countQuery();
     const subject = `this query: ${text}`;
     if (this.#isAbandoned || this.#savepoints.isBlocked)
       return this.#requireAwait(subject, this.#savepoints.execute(text, values).then(map));
@@ -124,8 +125,9 @@ export class Attempt {
     }
     if (canMakeAwaitable(value)) return this.#toAwaitable(value);
     this.#dependOnStyle();
-    if (!this.#isAsync() || this.#plainQueries.has(this.queryCount)) return value;
-    return (this.#lastMissingRow = this.#requireAwait(subject, Promise.resolve(value)));
+    if (!this.#isAsync() || isPlain) return value;
+    const promise = Promise.resolve(value);
+    return this.#requireAwait(subject, promise, { prepareUse: this.#returnedQueries.track(() => promise) });
   }
 
   /** Synchronous drivers run raw SQL at once, and asynchronous ones when it is awaited. */
@@ -136,16 +138,24 @@ export class Attempt {
       return result;
     }
     this.#dependOnStyle();
+    if (this.#returnedQueries.isNextPlain) return runNow();
+    this.#returnedQueries.countQuery();
     this.#lazyQueries.add(lazy);
-    // Drizzle calls `getSQL` for a subquery.
-    for (const method of ['execute', 'getSQL'] as const) {
-      const use = lazy[method].bind(lazy);
-      lazy[method] = () => {
-        this.#lazyQueries.delete(lazy);
-        return use() as never;
-      };
-    }
-    return lazy;
+    let isRead = false;
+    const getSQL = lazy.getSQL.bind(lazy);
+    // Drizzle calls `getSQL` for a subquery, after it has looked for properties that the query lacks.
+    lazy.getSQL = () => {
+      this.#lazyQueries.delete(lazy);
+      return getSQL();
+    };
+    lazy.execute = async () => {
+      if (this.#lazyQueries.delete(lazy) && isRead)
+        this.#unawaited.set(lazy, () => missingAwaitError(`needs the result of this query: ${lazy.getQuery().sql}`));
+      // Drizzle's own method has no `await`, so it would count as a callback that returns its query.
+      return await runNow();
+    };
+    const prepareUse = this.#returnedQueries.track(() => lazy.execute());
+    return observePromise({ onColumnRead: () => (isRead = true), prepareUse }, lazy);
   }
 
   /** Runs a nested transaction. If it throws, only its own changes are undone. */
@@ -154,11 +164,15 @@ export class Attempt {
     const isAsync = this.#isAsync();
     const returned: unknown[] = [];
     const ended = ignoreRejection(this.#savepoints.run(() => (returned[0] = this.call(callback, tx))));
-    if (returned.length > 0 && !isThenable(returned[0])) {
+    const hasEnded = returned.length > 0 && !isThenable(returned[0]);
+    const isPlain = this.#returnedQueries.countQuery();
+    if (hasEnded) {
       this.#dependOnStyle();
-      if (!isAsync) return returned[0];
+      if (!isAsync || isPlain) return returned[0];
     }
-    return this.#requireAwait('a nested transaction', ended, PROCEDURE.test(String(callback)));
+    const hasNoResult = PROCEDURE.test(String(callback));
+    const prepareUse = hasEnded && !hasNoResult ? this.#returnedQueries.track(() => ended) : undefined;
+    return this.#requireAwait('a nested transaction', ended, { hasNoResult, prepareUse });
   }
 
   /** Returns the first invocation that depended on a wrong assumption. */
@@ -168,12 +182,8 @@ export class Attempt {
     return misjudged;
   }
 
-  /**
-   * `if (row) return row` without `await` looks just like `return row`, although it took the wrong branch. If that row
-   * is `undefined` instead of a promise, both are right. Code that has awaited a query is not repeated.
-   */
-  abandonIfMissingRowReturned(outcome: PromiseSettledResult<unknown>): boolean {
-    this.#isAbandoned = this.#isMissingRowReturned && outcome.status === 'fulfilled' && outcome.value === undefined;
+  abandonIfInDoubt(outcome: PromiseSettledResult<unknown>): boolean {
+    this.#isAbandoned = this.#returnedQueries.resolveDoubt(outcome);
     return this.#isAbandoned;
   }
 
@@ -239,7 +249,6 @@ export class Attempt {
   }
 
   #onAwaited(result: unknown): void {
-    this.#hasAwaited = true;
     if (this.#unawaited.delete(result) && this.#invocation?.assumesAsync) this.#invocation.provedAsync = true;
     const [oldest] = this.#eagerResults.keys();
     if (this.#eagerResults.delete(result) && result !== oldest) this.#onReordered();
@@ -253,16 +262,22 @@ export class Attempt {
     });
   }
 
-  /** With `hasNoResult`, only an error must be awaited. */
-  #requireAwait(subject: string, promise: Promise<unknown>, hasNoResult = false): object {
+  #requireAwait(
+    subject: string,
+    promise: Promise<unknown>,
+    { hasNoResult = false, prepareUse = () => () => promise }: AwaitOptions = {},
+  ): object {
     const createError = (): Error => missingAwaitError(`needs the result of ${subject}`);
     if (this.#unawaited.size >= MAX_UNAWAITED) throw createError();
-    const handle = observePromise(promise, {
+    const handle = observePromise({
       // Reading a column of a promise is a mistake that no later `await` makes good.
       onColumnRead: (name) => this.#unawaited.has(handle) && this.#unawaited.set(name, createError),
-      onUse: (isReturned) => {
-        if (handle === this.#lastMissingRow) this.#isMissingRowReturned = isReturned && !this.#hasAwaited;
-        this.#onAwaited(handle);
+      prepareUse: () => {
+        const use = prepareUse();
+        return (isReturned) => {
+          this.#onAwaited(handle);
+          return use(isReturned);
+        };
       },
     });
     this.#unawaited.set(handle, createError);
