@@ -1,6 +1,6 @@
 import { cluster } from '@polder/core/simulation';
 
-const simulation = cluster(5, { seed: 1 });
+const simulation = cluster(5, { seed: 2 });
 
 function printRow(event: string, cells: string[]) {
   console.log([event.padEnd(30), ...cells.map((cell) => cell.padEnd(12))].join(' ').trimEnd());
