@@ -23,7 +23,7 @@ const id = 'one';
 const rows = [{ sku: 'a', price: 1 }, { sku: 'b', price: 2 }];
 const parseLimits = (json: unknown) => json as { perSecond: number };
 const until = (signal: AbortSignal) => new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve()));
-const rebuildIndex = async ({ fence }: { signal: AbortSignal; fence: number }) => console.log('fence', fence > 0);
+const uploadIndex = async ({ fence }: { signal: AbortSignal; fence: number }) => console.log('fence', fence > 0);
 const runCron = async (signal: AbortSignal) => { console.log('leads'); await until(signal); };
 const chargeCard = async ({ order }: { order: string }, _: object) => console.log('charged', order);
 
