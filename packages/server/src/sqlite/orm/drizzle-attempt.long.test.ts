@@ -179,7 +179,11 @@ it.each([
   ['executes raw SQL without a row', async (tx) => (insert(tx, 'a').run(), await findRaw(tx, 'b').execute())],
   [
     'awaits raw SQL without a row as TypeScript does for old targets',
-    (tx) => new Promise((resolve) => (insert(tx, 'a').run(), adoptAsTypeScript(findRaw(tx, 'b')).then(resolve))),
+    (tx) =>
+      new Promise((resolve) => {
+        insert(tx, 'a').run();
+        void adoptAsTypeScript(findRaw(tx, 'b')).then(resolve);
+      }),
   ],
   ['returns a nested transaction', async (tx) => tx.transaction((nested) => insertRaw(nested, 'a'))],
   [
@@ -257,6 +261,18 @@ it.each(GETTERS)(
   },
 );
 
+it('a callback that awaits its writes may return an unawaited row after it has acted on it', async () => {
+  const orm = await start();
+  const toggle = async (tx) => {
+    await tx.run(sql`select 1`);
+    const before = find(tx, 'a').get();
+    await (before ? tx.delete(log) : insert(tx, 'a'));
+    return before;
+  };
+  expect([await orm.transaction(toggle), await readNames(orm)]).toEqual([undefined, ['a']]);
+  expect([await orm.transaction(toggle), await readNames(orm)]).toEqual([{ id: 1, name: 'a' }, []]);
+});
+
 it('a nested synchronous transaction has run before the code that follows it', async () => {
   const orm = await start();
   await orm.transaction((tx) => {
@@ -274,11 +290,11 @@ it.each([
     'MissingAwait',
   ],
   [
-    'reads a missing row before it returns it',
+    'reads a missing row before it awaits it',
     async (tx) => {
       const row = find(tx, 'x').get();
       await insert(tx, `${row.id}`);
-      return row;
+      return await row;
     },
     'MissingAwait',
   ],
@@ -310,6 +326,14 @@ it.each([
       const second = insertRaw(tx, 'b');
       await insert(tx, 'a').run();
       await second;
+    },
+  ],
+  [
+    'returns raw SQL that it created before an awaited query',
+    async (tx) => {
+      const second = insertRaw(tx, 'b');
+      await insert(tx, 'a');
+      return second;
     },
   ],
   ['passes a builder and raw SQL to Promise.all', (tx) => Promise.all([insert(tx, 'a'), insertRaw(tx, 'b')])],

@@ -154,7 +154,7 @@ export class Attempt {
       // Drizzle's own method has no `await`, so it would count as a callback that returns its query.
       return await runNow();
     };
-    const prepareUse = this.#returnedQueries.track(() => lazy.execute());
+    const prepareUse = this.#returnedQueries.track(() => lazy.execute(), { isLazy: true });
     return observePromise({ onColumnRead: () => (isRead = true), prepareUse }, lazy);
   }
 

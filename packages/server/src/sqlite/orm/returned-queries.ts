@@ -1,7 +1,7 @@
 /**
  * Finds a query whose promise an async callback may have taken for its result. `if (row) return row` without `await`
  * looks just like `return row`, although it took the wrong branch. Both are right if the next attempt gives that query
- * its real result. Only a callback that has awaited nothing yet is in doubt, so that correct code rarely runs twice.
+ * its real result. The conditions for a doubt are narrow, so that correct code rarely runs twice.
  */
 import type { UsePromise } from './awaitable.ts';
 
@@ -13,7 +13,7 @@ export class ReturnedQueries {
   #queryCount = 0;
   /** A query that was returned only after the callback had gone on to others. */
   #overtakenQuery: number | undefined;
-  /** The last returned query without a row, and the number of queries up to its end. */
+  /** The last query without a row that a starting callback returned, and the number of queries up to its end. */
   #missingRow: { readonly query: number; readonly queryCount: number } | undefined;
 
   constructor(plainQueries: Set<number>) {
@@ -31,17 +31,18 @@ export class ReturnedQueries {
   }
 
   /** Returns the `prepareUse` for the promise of the query that was counted last. */
-  track(getResult: () => Promise<unknown>): () => UsePromise {
+  track(getResult: () => Promise<unknown>, { isLazy = false } = {}): () => UsePromise {
     const query = this.#queryCount;
     return () => {
-      if (!this.isCallbackStarting) return getResult;
-      const isOvertaken = this.#queryCount > query;
+      const { isCallbackStarting } = this;
+      // Code that awaits other queries may rely on a lazy one running last.
+      const isOvertaken = this.#queryCount > query && (isCallbackStarting || !isLazy);
       return async (isReturned) => {
         if (isReturned && isOvertaken) this.#overtakenQuery ??= query;
         const pending = getResult();
         const queryCount = this.#queryCount;
         const result = await pending;
-        if (isReturned && result === undefined) this.#missingRow = { query, queryCount };
+        if (isReturned && isCallbackStarting && result === undefined) this.#missingRow = { query, queryCount };
         return result;
       };
     };
