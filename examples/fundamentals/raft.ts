@@ -10,7 +10,7 @@ console.log('the leader has committed "one"');
 
 await cluster.fail(firstLeader);
 const secondLeader = await cluster.leader(patience);
-console.log('it fails, and the others elect a new leader');
+console.log(secondLeader === firstLeader ? 'it still leads' : 'it fails, and the others elect a new leader');
 
 const inherited = await cluster.client(secondLeader).get('x', patience);
 console.log(`the new leader reads "${inherited.entry?.text}", and writes "two"`);
