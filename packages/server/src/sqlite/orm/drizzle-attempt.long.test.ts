@@ -273,6 +273,18 @@ it('a callback that awaits its writes may return an unawaited row after it has a
   expect([await orm.transaction(toggle), await readNames(orm)]).toEqual([{ id: 1, name: 'a' }, []]);
 });
 
+it('a callback that reads a missing row before it returns it fails as on better-sqlite3', async () => {
+  const orm = await start();
+  const run = async (tx) => {
+    insert(tx, 'before').run();
+    const row = find(tx, 'x').get();
+    await insert(tx, `${row.id}`);
+    return row;
+  };
+  await expect(orm.transaction(run)).rejects.toThrow(TypeError);
+  expect(await readNames(orm)).toEqual([]);
+});
+
 it('a nested synchronous transaction has run before the code that follows it', async () => {
   const orm = await start();
   await orm.transaction((tx) => {
