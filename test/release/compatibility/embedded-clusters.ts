@@ -2,9 +2,9 @@
  * The programs whose state the archives hold. Members replay the commands in their logs, so the effect of a command
  * must never change.
  */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import {
   type DiskStateMachine,
   LocalNetwork,
@@ -123,6 +123,9 @@ export async function readRows(db: ReplicatedSqlite, query: string): Promise<str
 /** Migrates from a new folder with these files. */
 export function migrateFiles(db: ReplicatedSqlite, files: Readonly<Record<string, string>>): Promise<void> {
   const folder = temporaryDirectory();
-  for (const [name, contents] of Object.entries(files)) writeFileSync(join(folder, name), contents);
+  for (const [name, contents] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), contents);
+  }
   return db.migrateFolder(folder, PATIENT);
 }

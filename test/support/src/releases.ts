@@ -12,6 +12,7 @@ export const RELEASES = [
   { version: '0.3.0', commit: '339e4d83' },
   { version: '0.4.0', commit: 'e7477640' },
   { version: '0.5.0', commit: '636bc6af' },
+  { version: '0.6.0', commit: '73feaaea' },
 ] as const;
 
 export type Release = (typeof RELEASES)[number];
