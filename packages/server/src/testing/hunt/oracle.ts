@@ -5,6 +5,7 @@
 import { randomAt, scaleRandom } from '@polder/core';
 import { GuaranteeChecker } from '@polder/core/simulation/internal';
 import { applyFault, describeFault, Violation } from '@polder/core/simulator';
+import { scenario, seconds } from '@polder/testing';
 
 const PROGRAMMING_ERROR = /AssertionError|TypeError|RangeError|ReferenceError|internal error/;
 /** `Unauthenticated` is not among them, because a token can expire before a lagging member knows it. */
@@ -103,4 +104,30 @@ export class Oracle {
     this.note(describeFault(fault));
     applyFault(this.simulation, fault);
   }
+}
+
+/** Each round of random faults may heal links and resume processes, so a lasting fault needs a run without any. */
+export const WITHOUT_ROUNDS = { timeScaleUs: seconds(3_600) };
+
+/** The oracle of the current run. Runs never overlap. */
+let oracle = null;
+let createOracle = null;
+
+export function findOracle() {
+  const simulation = globalThis[Symbol.for('polder.simulation')];
+  if (simulation !== undefined && oracle?.simulation !== simulation) oracle = createOracle(simulation);
+  return oracle;
+}
+globalThis.findSearchOracle = findOracle;
+
+/** Returns a scenario whose runs each get an oracle from `create`. */
+export function withOracle(replicas, create, options) {
+  const prepareRun = () => {
+    createOracle = create;
+    return replicas;
+  };
+  return scenario({ replicas: prepareRun, timeoutUs: seconds(20), timeScaleUs: seconds(0.7), ...options }).always({
+    name: 'Oracle',
+    holds: () => findOracle().check() ?? true,
+  });
 }

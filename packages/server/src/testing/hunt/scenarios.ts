@@ -16,14 +16,13 @@ import {
   pause,
   program,
   rollingRestart,
-  scenario,
   seconds,
   swarm,
 } from '@polder/testing';
 import { HOSTS, SERVICE_COUNT } from './hosts.ts';
 import { beginIncident, chooseIncident, strikeSnapshot } from './incidents.ts';
 import { beginPattern, beginRandomCuts, LINKED_MEMBERS, LinkOracle, SWEEP } from './link-oracle.ts';
-import { Oracle } from './oracle.ts';
+import { findOracle, Oracle, WITHOUT_ROUNDS, withOracle } from './oracle.ts';
 import { OverloadOracle } from './overload-oracle.ts';
 import { ProgressOracle } from './progress-oracle.ts';
 import { SlowMemberOracle } from './slow-member-oracle.ts';
@@ -32,8 +31,6 @@ import { StoreOracle } from './store-oracle.ts';
 
 const RARE_RECIPES = ['transfer', 'compact', 'changeMembers'];
 const LIST_CHORES = ['snapshot', 'backup', 'transfer'];
-/** Each round of random faults may heal links and resume processes, so a lasting fault needs a run without any. */
-const WITHOUT_ROUNDS = { timeScaleUs: seconds(3_600) };
 const PROCESS_FAULTS = [
   crash(),
   blackout(),
@@ -43,29 +40,6 @@ const PROCESS_FAULTS = [
   leaderChurn(),
   leaderReturns(),
 ];
-
-/** The oracle of the current run. Runs never overlap. */
-let oracle = null;
-let createOracle = null;
-
-function findOracle() {
-  const simulation = globalThis[Symbol.for('polder.simulation')];
-  if (simulation !== undefined && oracle?.simulation !== simulation) oracle = createOracle(simulation);
-  return oracle;
-}
-globalThis.findSearchOracle = findOracle;
-
-/** Returns a scenario whose runs each get an oracle from `create`. */
-function withOracle(replicas, create, options) {
-  const prepareRun = () => {
-    createOracle = create;
-    return replicas;
-  };
-  return scenario({ replicas: prepareRun, timeoutUs: seconds(20), timeScaleUs: seconds(0.7), ...options }).always({
-    name: 'Oracle',
-    holds: () => findOracle().check() ?? true,
-  });
-}
 
 /** Like `withOracle`, and the members must settle after the faults. */
 function withAudit(replicas, create, options) {

@@ -1,0 +1,56 @@
+/** A machine with a member, with the clients, or with both. All have default settings. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connect } from '@polder/client';
+import { startMember } from '../../embed/member/member.ts';
+import { MethodMetrics } from '../../metrics/grpc-metrics.ts';
+import { realFileSystem } from '../../storage/disk/file-system.ts';
+import { Peer } from '../../transport/peer.ts';
+import { oracle as meter } from '../hunt/current-oracle.ts';
+import { CLIENT_PORT, PEER_PORT } from '../hunt/hosts.ts';
+import { WORKLOADS } from './workloads.ts';
+
+/** The members use this time to agree on their rules, and to start their registers. */
+const SETTLING_MS = 5_000;
+
+const machine = Number(process.env.MEMBER);
+const { memberCount, contact, clientMachine, work } = meter.config;
+
+function countCalls(target, method, count) {
+  const original = target[method];
+  target[method] = function (...args) {
+    meter.counts[count]++;
+    return original.apply(this, args);
+  };
+}
+
+async function open(path, mode) {
+  const file = await realFileSystem.open(path, mode);
+  for (const method of ['sync', 'datasync']) countCalls(file, method, 'syncs');
+  return file;
+}
+
+async function runMember() {
+  countCalls(MethodMetrics.prototype, 'onReceived', 'requests');
+  countCalls(Peer.prototype, 'transmit', 'messages');
+  const members = [1, 2, 3].slice(0, memberCount).map((id) => {
+    const host = `member-${id}`;
+    return { id, name: `m${id}`, peerHost: host, clientHost: host, peerPort: PEER_PORT, clientPort: CLIENT_PORT };
+  });
+  const logTo = { write: (line) => meter.log(machine, line) };
+  const options = { name: `m${machine}`, members, dataDirectory: '/data', storage: 'memory', logTo };
+  const member = await startMember(options, { fileSystem: { ...realFileSystem, open } });
+  for (; !meter.isPlaced; await sleep(200)) {
+    if (member.status().role !== 'leader') continue;
+    if (machine === 1) meter.onPlaced();
+    else await member.transferLeadership('m1');
+  }
+}
+
+async function runClients() {
+  while (!meter.isPlaced) await sleep(100);
+  await sleep(SETTLING_MS);
+  meter.end(await WORKLOADS[work](() => connect([`member-${contact}:${CLIENT_PORT}`])));
+}
+
+if (machine <= memberCount) await runMember();
+if (machine === clientMachine) await runClients();
