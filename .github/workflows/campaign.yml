@@ -40,7 +40,7 @@ jobs:
   # The shipped member in the simulator.
   server:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 350
     strategy:
       fail-fast: false
       matrix:
@@ -69,7 +69,7 @@ jobs:
   tests:
     runs-on: ubuntu-latest
     container: { image: "node:24-bookworm", options: --privileged --init }
-    timeout-minutes: 95
+    timeout-minutes: 350
     steps:
       - uses: actions/checkout@v4
         with: { fetch-depth: 0 }

@@ -43,11 +43,12 @@ function startGate(files, { allowedSkips = {}, command = ['vitest', 'run'], conf
     const path = join(cwd, `${name}.test.js.runs`);
     return existsSync(path) ? readFileSync(path).length : 0;
   };
+  const readSummary = () => readFileSync(join(cwd, 'summary'), 'utf8').trim().split('\n').toSorted();
   const result = once(gate, 'exit').then(([code]) => ({
     code,
-    summary: readFileSync(join(cwd, 'summary'), 'utf8').trim().split('\n').toSorted(),
+    summary: readSummary().filter((line) => !line.startsWith('took ')),
   }));
-  return { pid: gate.pid, runsOf: getRunCount, ended: result };
+  return { pid: gate.pid, runsOf: getRunCount, ended: result, readSummary };
 }
 
 test('a failing file is retried once, and reported, if it uses a process, thread or socket', async () => {
@@ -62,6 +63,12 @@ test('a failing file is retried once, and reported, if it uses a process, thread
     summary: [...['process', 'socket', 'thread'].map((name) => `RETRIED ${name}.test.js: flaky`), 'counts 4 0'],
   });
   expect(['process', 'socket', 'thread', 'well'].map(runsOf)).toEqual([2, 2, 2, 1]);
+});
+
+test('the summary gives the duration of each file', async () => {
+  const { ended, readSummary } = startGate({ a: PASSING_TEST, b: PASSING_TEST });
+  await ended;
+  expect(readSummary().join('\n')).toMatch(/^(?=.*^took \d+ a\.test\.js$)(?=.*^took \d+ b\.test\.js$)/ms);
 });
 
 test('a file that fails twice gets no third attempt', async () => {
@@ -106,6 +113,9 @@ test('the run fails if a test fails, does not finish, or is skipped without bein
     'expected-to-fail': `test.fails('wrong', () => expect(1).toBe(2));`,
     'skipped-suite': `describe.skipIf(true)('absent', () => {}); ${PASSING_TEST}`,
     empty: '',
+    'empty-table': `test.each([])('case', () => {}); ${PASSING_TEST}`,
+    'empty-chained-table': `test.concurrent.for([])('case', () => {}); ${PASSING_TEST}`,
+    'empty-suite-table': `describe.each([])('case', () => {}); ${PASSING_TEST}`,
     unloadable: `throw new Error('broken');`,
     hook: `beforeAll(() => { throw new Error('broken'); }); ${PASSING_TEST}`,
     listed: `test('wrong', () => expect(1).toBe(2));`,

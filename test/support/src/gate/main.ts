@@ -1,8 +1,8 @@
 /**
  * The CI gate: runs a test suite under the retry and skip rules in test/README.md.
  *
- * Usage: `node main.ts SUMMARY COMMAND...`, where COMMAND eventually runs Vitest. Appends `counts PASSED FAILED` and
- * human-readable notes to the file SUMMARY. Exits with 1 if anything failed.
+ * Usage: `node main.ts SUMMARY COMMAND...`, where COMMAND eventually runs Vitest. Appends `counts PASSED FAILED`,
+ * `took SECONDS FILE` for each file, and human-readable notes to the file SUMMARY. Exits with 1 if anything failed.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -85,6 +85,7 @@ const failures = [
 for (const { file, skips } of results)
   if (skips.length > 0 && skipReasonsByFile[file])
     appendToSummary(`SKIPPED ${skips.length} in ${file}: ${skipReasonsByFile[file]}`);
+for (const { file, durationMs } of results) appendToSummary(`took ${Math.round(durationMs / 1_000)} ${file}`);
 for (const failure of failures) appendToSummary(`FAILED ${failure}`);
 appendToSummary(`counts ${results.reduce((sum, { passed }) => sum + passed, 0)} ${failures.length}`);
 process.exitCode = failures.length > 0 ? 1 : 0;

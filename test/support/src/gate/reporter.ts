@@ -13,6 +13,8 @@ export interface FileResult {
   /** Whether the file used a process, thread or socket, and so may be flaky. Only such files are retried. */
   readonly usesRealTime: boolean;
   readonly passed: number;
+  /** The time for the file's imports, hooks and tests. */
+  readonly durationMs: number;
   /** Titles of failed tests, and errors outside of tests. */
   readonly failures: readonly string[];
   /** Titles of skipped tests. */
@@ -40,7 +42,9 @@ function summarizeModule(module: TestModule): Omit<FileResult, 'file'> {
     else if (state === 'passed') passed++;
     else (state === 'skipped' ? skips : failures).push(test.fullName);
   }
-  return { usesRealTime: module.meta().usesRealTime === true, passed, failures, skips };
+  const { collectDuration, duration } = module.diagnostic();
+  const durationMs = collectDuration + duration;
+  return { usesRealTime: module.meta().usesRealTime === true, passed, durationMs, failures, skips };
 }
 
 /** Writes the gate's report. If the report has several lines for one test file, the last line counts. */
@@ -66,7 +70,7 @@ export default class GateReporter implements Reporter {
 
   #addFailure(path: string, failure: string): void {
     const file = relative('', path);
-    const result = this.#results.get(file) ?? { file, passed: 0, failures: [], skips: [] };
+    const result = this.#results.get(file) ?? { file, passed: 0, durationMs: 0, failures: [], skips: [] };
     // Clear `usesRealTime`, so that the file is never retried. An unhandled error may come from an earlier file in the
     // same worker, and a retry would not run that file.
     this.#write({ ...result, usesRealTime: false, failures: [...result.failures, failure] });

@@ -3,6 +3,7 @@ import modules from 'node:module';
 import fc from 'fast-check';
 import { afterAll, afterEach, expect, TestRunner } from 'vitest';
 import { removeTemporaryDirectories } from '../directories.ts';
+import './empty-tables.ts';
 import { getAndResetRealTimeFlag } from './real-time.ts';
 
 // Property tests generate the same cases in every run, unless POLDER_PROPERTY_SEED is another number or `random`.
