@@ -3,7 +3,7 @@
  * iproute2, etcd-client and the git history.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { symlinkSync } from 'node:fs';
+import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -25,7 +25,8 @@ test.runIf(canRun)(
   'a year of operations loses no acknowledged write',
   () => {
     const scratch = temporaryDirectory();
-    buildRelease(FIRST_RELEASE, join(scratch, 'versions', FIRST_RELEASE.commit));
+    mkdirSync(join(scratch, 'versions'));
+    symlinkSync(buildRelease(FIRST_RELEASE), join(scratch, 'versions', FIRST_RELEASE.commit));
     symlinkSync(projectRoot, join(scratch, 'versions/main'));
     const fixture = fileURLToPath(new URL('year-hosts.fixture.ts', import.meta.url));
     const output = execFileSync('unshare', [...UNSHARE_FLAGS, process.execPath, fixture, scratch], {

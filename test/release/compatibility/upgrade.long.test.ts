@@ -2,7 +2,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { ClientError, connect, type RemoteStore } from '@polder/client';
-import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER, polderProgram } from '@polder/test-support/polder-process';
 import { ProcessCluster, type ProcessMember, type ServerProgram } from '@polder/test-support/process-cluster';
 import { buildRelease, isInHistory, LATEST_RELEASE } from '@polder/test-support/releases';
@@ -59,9 +58,7 @@ async function transferLeadership(cluster: ProcessCluster, member: ProcessMember
 test.runIf(canRun)(
   'a rolling upgrade from the latest release, with a rollback, loses no acknowledged write',
   async () => {
-    const checkout = temporaryDirectory();
-    buildRelease(LATEST_RELEASE, checkout);
-    const released = polderProgram({ checkout });
+    const released = polderProgram({ checkout: buildRelease(LATEST_RELEASE) });
     const current = polderProgram({});
     const programs = new Map<ProcessMember, ServerProgram>();
     const cluster = await ProcessCluster.launch(

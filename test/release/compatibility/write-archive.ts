@@ -18,8 +18,7 @@ if (release === undefined) {
   console.error('Usage: write-archive.ts COMMIT [CHECKOUT]. List COMMIT in test/support/src/releases.ts first.');
   process.exit(2);
 }
-const checkout = resolve(givenCheckout ?? temporaryDirectory());
-if (givenCheckout === undefined) buildRelease(release, checkout);
+const checkout = resolve(givenCheckout ?? buildRelease(release));
 
 const directory = temporaryDirectory();
 const parts = listParts(release.commit);

@@ -1,8 +1,18 @@
 /** The releases that must keep working, and how to build one from the git history. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs';
+import { hash } from 'node:crypto';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { root } from './tree.ts';
+import { readRepoFile, root } from './tree.ts';
 
 /** Oldest first. A test compares this list with the table in CONTRIBUTING.md. */
 export const RELEASES = [
@@ -28,14 +38,22 @@ export function isInHistory({ commit }: Release): boolean {
   return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: root }).status === 0;
 }
 
-/** Builds a release in `directory`. It borrows the dependencies of this checkout, so it needs no network. */
-export function buildRelease({ commit }: Release, directory: string): void {
+/** Returns the directory of a built release. The build is kept in `.cache` for later runs. */
+export function buildRelease({ commit }: Release): string {
+  const directory = join(root, '.cache/releases', commit);
+  const stamp = join(directory, '.built');
+  // The build borrows this checkout's dependencies through links, which another lock file or path would outdate.
+  const inputs = `${root} ${hash('sha256', readRepoFile('package-lock.json'))}`;
+  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === inputs) return directory;
+  rmSync(directory, { recursive: true, force: true });
   mkdirSync(directory, { recursive: true });
   const sources = execFileSync('git', ['archive', commit], { cwd: root, maxBuffer: Infinity });
   execFileSync('tar', ['-xf', '-'], { cwd: directory, input: sources });
   linkDependencies(directory);
   const env = { ...process.env, PATH: `${join(directory, 'node_modules/.bin')}${delimiter}${process.env['PATH']}` };
   execFileSync('npm', ['run', 'build'], { cwd: directory, env, stdio: 'pipe', timeout: BUILD_TIMEOUT_MS });
+  writeFileSync(stamp, inputs);
+  return directory;
 }
 
 function linkDependencies(directory: string): void {
