@@ -31,8 +31,8 @@ test('aborting an unsent retry gives an unknown outcome: an earlier attempt may 
 test('an operation that times out behind a stuck one is not applied', async () => {
   const sequencer = new SessionSequencer({ id: 'session', settled: 0 }, true);
   const stuck = Promise.withResolvers<void>();
-  const first = sequencer.run(() => stuck.promise);
-  const second = sequencer.run(() => expect.unreachable(), { timeoutMs: 1 });
+  const first = sequencer.run({ checksum: 1, attempt: () => stuck.promise });
+  const second = sequencer.run({ checksum: 2, attempt: () => expect.unreachable() }, { timeoutMs: 1 });
   await expect(second).rejects.toMatchObject({ code: 'Timeout', outcome: 'notApplied' });
   stuck.resolve();
   await first;

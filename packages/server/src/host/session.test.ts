@@ -10,7 +10,8 @@ const collectGarbage = runInNewContext('gc') as () => void;
 it('a long session keeps no results in memory', async () => {
   const sequencer = new SessionSequencer({ id: 'session', settled: 0 }, true);
   const results: WeakRef<object>[] = [];
-  for (let i = 0; i < 10; i++) results.push(new WeakRef(await sequencer.run(async () => ({ i }))));
+  for (let i = 0; i < 10; i++)
+    results.push(new WeakRef(await sequencer.run({ checksum: i, attempt: async () => ({ i }) })));
   await yieldToEventLoop();
   collectGarbage();
   // The last result may still be referenced.

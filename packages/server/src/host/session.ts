@@ -13,8 +13,10 @@ import type { CallOptions } from './calls.ts';
 /** The state that another process needs to resume the session. It can be stored as JSON. */
 export interface SessionToken {
   readonly id: string;
-  /** Sequence number of the last operation whose outcome is known. */
+  /** The last sequence number that will not be sent again. */
   readonly settled: number;
+  /** The checksum of the operation that has the next number, while its outcome is unknown. */
+  readonly pending?: number;
 }
 
 export interface SessionOptions extends CallOptions {
@@ -33,24 +35,27 @@ export interface SessionOptions extends CallOptions {
  */
 export type AcceptedDuplicates = 'any' | 'own' | 'none';
 
-type Attempt<Value> = (
-  sequence: number,
-  options: CallOptions,
-  acceptedDuplicates: AcceptedDuplicates,
-) => Promise<Value>;
+interface Operation<Value> {
+  readonly checksum: number;
+  /** Resolves if the operation has been executed under this number, now or before. */
+  attempt(sequence: number, options: CallOptions, acceptedDuplicates: AcceptedDuplicates): Promise<Value>;
+  /** Whether an error rejects the operation itself, so that another holder's copy was not executed either. */
+  isInvalid?(error: OperationError): boolean;
+}
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 const RETRY_DELAY_MS = 20;
 /** A new holder skips this many sequence numbers, which fences off late operations of the previous holder. */
 const FENCING_GAP = 2 ** 20;
+/** Stands for the checksum of an operation that another holder has executed. */
+const FOREIGN_CHECKSUM = -1;
 
 const validateCallOptions = fields<CallOptions>(WAIT_OPTIONS);
 const validateSessionOptions = fields<SessionOptions>({ ...WAIT_OPTIONS, retry: BOOLEAN });
 const isSessionToken = (value: unknown, idPattern: RegExp): boolean => {
-  const { id: tokenId, settled } = (value ?? {}) as Partial<SessionToken>;
-  return (
-    typeof tokenId === 'string' && idPattern.test(tokenId) && Number.isSafeInteger(settled) && Number(settled) >= 0
-  );
+  const { id: tokenId, settled, pending = 0 } = (value ?? {}) as Partial<SessionToken>;
+  const hasValidNumbers = [settled, pending].every((number) => Number.isSafeInteger(number) && Number(number) >= 0);
+  return typeof tokenId === 'string' && idPattern.test(tokenId) && hasValidNumbers;
 };
 
 /** Returns the validator for tokens whose id matches `idPattern`. */
@@ -58,43 +63,60 @@ export function tokenValidator(idPattern: RegExp): Validator {
   return createValidator((value) => isSessionToken(value, idPattern), 'the `token` of such a session');
 }
 
-/** Numbers the operations of a session and retries each until its outcome is known. It runs one operation at a time. */
+/**
+ * Numbers the operations of a session and retries each until its outcome is known. It runs one operation at a time.
+ *
+ * A token and the operation that follows it determine that operation's number, so every holder sends it under the same
+ * one. An operation that was certainly not executed therefore uses up no number.
+ */
 export class SessionSequencer {
   readonly id: string;
-  #settledSequence: number;
-  #sequence: number;
+  #settled: number;
+  /** The checksum of the operation that may have been executed as number `#settled + 1`, or null. */
+  #pending: number | null;
+  /** The checksum of the last operation if it was certainly not executed. Its retry is a first attempt. */
+  #rejected: number | null = null;
   #earlierOperations: Promise<unknown> = Promise.resolve();
+  #unfinishedCount = 0;
   #isEnded = false;
   #endPromise: Promise<void> | null = null;
-  /** Whether the session was resumed from another holder and this holder has not completed an operation yet. */
-  #isResumed: boolean;
+  /** The token of the previous holder, until this holder has completed an operation. */
+  #resumedFrom: SessionToken | null;
   /** Whether another holder has taken over the session, so that all further operations of this holder fail. */
   #isFenced = false;
 
   /** `isNew` is true for a new session, and false for one that is resumed from another holder. */
   constructor(token: SessionToken, isNew: boolean) {
-    this.#isResumed = !isNew;
+    this.#resumedFrom = isNew ? null : { ...token };
     this.id = token.id;
-    this.#settledSequence = token.settled;
-    this.#sequence = token.settled;
+    this.#settled = token.settled;
+    this.#pending = token.pending ?? null;
   }
 
   get token(): SessionToken {
-    return { id: this.id, settled: this.#settledSequence };
+    const pending = this.#pending ?? FOREIGN_CHECKSUM;
+    return { id: this.id, settled: this.#settled, ...(pending !== FOREIGN_CHECKSUM && { pending }) };
   }
 
-  /** Runs `attempt`, with retries. All attempts of one operation have the same sequence number. */
-  async run<Value>(attempt: Attempt<Value>, options: SessionOptions = {}): Promise<Value> {
+  /** Runs an operation, with retries. All attempts that can execute it have the same sequence number. */
+  async run<Value>(operation: Operation<Value>, options: SessionOptions = {}): Promise<Value> {
     checkArgument(validateSessionOptions, options, 'options');
+    // The previous holder may have sent this operation, so even an early abort must go through `#runNext`.
+    const isResent = this.#resumedFrom !== null && this.#unfinishedCount === 0;
     if (this.#isEnded) {
-      const message = 'This session was closed, so nothing was changed. Open another one.';
-      throw new OperationError('SessionEnded', 'notApplied', message);
+      const message = 'This session was closed, so the operation was not sent. Open another one.';
+      throw new OperationError('SessionEnded', isResent || options.retry === true ? 'unknown' : 'notApplied', message);
     }
     const deadlineMs = SYSTEM_CLOCK.nowMs() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
-    const earlierSettled = waitForEarlierOperations(this.#earlierOperations, options);
-    const result = earlierSettled.then(() =>
-      this.#runNext(attempt, { ...options, timeoutMs: deadlineMs - SYSTEM_CLOCK.nowMs() }),
-    );
+    const earlierSettled = isResent ? Promise.resolve() : waitForEarlierOperations(this.#earlierOperations, options);
+    this.#unfinishedCount++;
+    const result = earlierSettled
+      .then(() => this.#runNext(operation, { ...options, timeoutMs: deadlineMs - SYSTEM_CLOCK.nowMs() }))
+      .catch((error: unknown) => {
+        if (isRejection(error)) this.#rejected = operation.checksum;
+        throw error;
+      })
+      .finally(() => this.#unfinishedCount--);
     // Discard the results here. Otherwise each promise would keep all earlier results in memory.
     this.#earlierOperations = Promise.allSettled([this.#earlierOperations, result]).then(() => undefined);
     return result;
@@ -107,7 +129,7 @@ export class SessionSequencer {
   end(finalOperation: (nextSequence: number) => Promise<unknown>): Promise<void> {
     this.#isEnded = true;
     this.#endPromise ??= this.#earlierOperations
-      .then(() => (this.#isFenced ? undefined : finalOperation(this.#sequence + 1)))
+      .then(() => (this.#isFenced ? undefined : finalOperation(this.#settled + (this.#pending === null ? 1 : 2))))
       .then(
         () => undefined,
         (error: unknown) => {
@@ -118,29 +140,74 @@ export class SessionSequencer {
     return this.#endPromise;
   }
 
-  async #runNext<Value>(attempt: Attempt<Value>, { retry = false, ...options }: SessionOptions): Promise<Value> {
+  async #runNext<Value>(operation: Operation<Value>, { retry = false, ...options }: SessionOptions): Promise<Value> {
     if (this.#isFenced) throw retry ? sequenceSupersededError() : sequenceReusedError();
-    const hasPending = this.#sequence > this.#settledSequence;
+    const isResumed = this.#resumedFrom !== null;
     // In a resumed session, the operation to retry may be the previous holder's.
-    if (retry && !hasPending && !this.#isResumed)
+    if (retry && this.#pending === null && this.#rejected === null && !isResumed)
       throw new PolderError(
         'NothingToRetry',
         'There is nothing to retry: the outcome of the session’s last operation is known.',
       );
-    const sequence = retry && hasPending ? this.#sequence : ++this.#sequence;
-    const acceptsAnyDuplicate = retry || this.#isResumed;
+    const isRetry = this.#isPending(operation, retry);
+    const before = { settled: this.#settled, pending: this.#pending };
+    this.#rejected = null;
+    if (!isRetry) {
+      // An abandoned operation keeps its number, because it may have been executed.
+      if (this.#pending !== null) this.#settled++;
+      this.#pending = operation.checksum;
+    }
     const attemptOnce = (attemptOptions: CallOptions, mayHaveApplied: boolean): Promise<Value> =>
-      attempt(sequence, attemptOptions, acceptsAnyDuplicate ? 'any' : mayHaveApplied ? 'own' : 'none');
-    const value = await retryUntilSettled(attemptOnce, options, retry).catch((error: unknown) => {
-      this.#isFenced = !acceptsAnyDuplicate && error instanceof OperationError && error.code === 'SessionMisused';
+      this.#attempt(operation, attemptOptions, isRetry || isResumed ? 'any' : mayHaveApplied ? 'own' : 'none');
+    const value = await retryUntilSettled(attemptOnce, options, isRetry).catch((error: unknown) => {
+      if (isRetry) throw error;
+      if (isMisuse(error)) {
+        this.#isFenced = !isResumed;
+        if (error.outcome === 'notApplied') this.#pending = FOREIGN_CHECKSUM;
+      } else if (isRejection(error)) {
+        if (isResumed && operation.isInvalid?.(error) !== true) throw asUnknown(error, options.signal);
+        this.#settled = before.settled;
+        this.#pending = before.pending;
+      }
       throw error;
     });
-    this.#settledSequence = this.#isResumed ? sequence + FENCING_GAP : sequence;
-    this.#sequence = this.#settledSequence;
-    this.#isResumed = false;
+    this.#settled += isResumed ? 1 + FENCING_GAP : 1;
+    this.#pending = null;
+    this.#resumedFrom = null;
     return value;
   }
+
+  /** Whether an operation is the pending one again. */
+  #isPending({ checksum }: Operation<unknown>, retry: boolean): boolean {
+    if (this.#resumedFrom !== null && checksum === this.#pending) return true;
+    const isOwn = this.#pending !== null && this.#pending !== this.#resumedFrom?.pending;
+    return retry && isOwn && checksum !== this.#rejected;
+  }
+
+  async #attempt<Value>(
+    operation: Operation<Value>,
+    options: CallOptions,
+    accepted: AcceptedDuplicates,
+  ): Promise<Value> {
+    const sequence = this.#settled + 1;
+    try {
+      return await operation.attempt(sequence, options, accepted);
+    } catch (error) {
+      const isInherited = this.#resumedFrom?.pending === operation.checksum;
+      if (!isInherited || !isMisuse(error) || error.outcome !== 'unknown') throw error;
+      // The previous holder may have abandoned the pending operation for an equal one. The session is past `sequence`,
+      // so this attempt executes nothing, and only fetches that one's result.
+      return operation.attempt(sequence + 1, options, accepted).catch((next: unknown) => {
+        throw isMisuse(next) ? error : next;
+      });
+    }
+  }
 }
+
+const isMisuse = (error: unknown): error is OperationError =>
+  error instanceof OperationError && error.code === 'SessionMisused';
+const isRejection = (error: unknown): error is OperationError =>
+  error instanceof OperationError && error.outcome === 'notApplied' && !isMisuse(error);
 
 /**
  * Resolves once all earlier operations have an outcome. Throws `Aborted` or `Timeout`; the outcome is then

@@ -37,7 +37,7 @@ import {
   sequenceSupersededError,
   tokenValidator,
 } from '../host/session.ts';
-import { unwrapResponse } from './kv-errors.ts';
+import { KvError, unwrapResponse } from './kv-errors.ts';
 import { type Bytes, type Span, type TxnInput, toBytes, toTxnRequest } from './kv-requests.ts';
 import { type StoreClient, toDeleteRequest, toPutRequest } from './store-client.ts';
 import { TRANSACTION } from './validators.ts';
@@ -162,20 +162,19 @@ export class StoreSession implements AsyncDisposable {
   #executeOnce(request: TxnRequest, options?: SessionOptions): Promise<SessionResult> {
     // Copy the request now, because the caller may modify its buffers while the request is queued.
     const copy = deepClone(request);
-    return this.#sequencer.run(
-      (sequence, attemptOptions, acceptedDuplicates) =>
-        this.#attempt({ sequence, acceptedDuplicates }, copy, attemptOptions),
-      options,
-    );
+    const checksum = crc32c(encodeKvRequest(copy));
+    const attempt = (sequence: number, attemptOptions: CallOptions, acceptedDuplicates: AcceptedDuplicates) =>
+      this.#attempt({ sequence, checksum, holder: this.#holderId }, acceptedDuplicates, copy, attemptOptions);
+    return this.#sequencer.run({ checksum, attempt, isInvalid: (error) => error instanceof KvError }, options);
   }
 
   async #attempt(
-    { sequence, acceptedDuplicates }: { readonly sequence: number; readonly acceptedDuplicates: AcceptedDuplicates },
+    record: Omit<SessionRecord, 'succeeded'>,
+    acceptedDuplicates: AcceptedDuplicates,
     request: TxnRequest,
     options: CallOptions,
   ): Promise<SessionResult> {
     const { compare, success, failure } = request;
-    const record = { sequence, checksum: crc32c(encodeKvRequest(request)), holder: this.#holderId };
     const operation: TxnRequest = {
       type: 'txn',
       compare,
@@ -185,7 +184,7 @@ export class StoreSession implements AsyncDisposable {
     const recordQuery: RangeRequest = { type: 'range', key: this.#key };
     const guardedTxn: TxnRequest = {
       type: 'txn',
-      compare: this.#preconditions(sequence),
+      compare: this.#preconditions(record.sequence),
       success: [operation],
       failure: [recordQuery],
     };

@@ -1,4 +1,4 @@
-import { PolderError } from '@polder/core';
+import { crc32c, PolderError } from '@polder/core';
 import { checkArgument, fields, WAIT_OPTIONS } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
 import type { CallOptions, WithPosition } from '../../host/calls.ts';
@@ -61,12 +61,18 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   async propose(command: Command, options?: SessionOptions): Promise<Result> {
     // Encode the command now, because the caller may mutate it while it is queued behind earlier commands.
     const bytes = unwrapPlain(this.#codec.encode(command));
-    return this.#sequencer.run(async (sequence, attemptOptions, acceptedDuplicates) => {
+    const attempt = async (sequence: number, attemptOptions: CallOptions, acceptedDuplicates: AcceptedDuplicates) => {
       const envelope: Envelope = { type: 'once', session: this.#id, sequence, command: bytes };
       const { value } = await this.#propose(envelope, attemptOptions);
       if ('repeats' in value && !isAcceptedDuplicate(value.repeats, acceptedDuplicates)) throw sequenceReusedError();
-      return this.#codec.decode(unwrapResult(value));
-    }, options);
+      return unwrapResult(value);
+    };
+    const result = await this.#sequencer.run({ checksum: crc32c(bytes), attempt }, options);
+    if (result !== null) return this.#codec.decode(result);
+    throw new PolderError(
+      'ResultNotKept',
+      'The command was executed once, but its result was too large to cache for a retry.',
+    );
   }
 
   /** Ends the session, unless another process has resumed it. An ended session rejects further commands. */
@@ -100,15 +106,13 @@ function isAcceptedDuplicate(
   );
 }
 
-function unwrapResult(outcome: ApplyOutcome): Uint8Array {
+/** Returns null if the command was executed, but its result was not kept. */
+function unwrapResult(outcome: ApplyOutcome): Uint8Array | null {
   switch (outcome.type) {
     case 'result':
       return outcome.result;
     case 'forgotten':
-      throw new PolderError(
-        'ResultNotKept',
-        'The command was executed once, but its result was too large to cache for a retry.',
-      );
+      return null;
     case 'ended': {
       const message =
         'The session was closed or evicted, so it is unknown whether the command was executed. Open a new session.';
