@@ -6,15 +6,16 @@
 import { assert, defined } from '../base/assert.ts';
 import {
   bytes,
+  convertingCodec,
   type FieldSerializer,
   list,
-  type OfType,
+  messages,
+  orNull,
   record,
   SerializableState,
   string,
   varint,
 } from '../consensus/codecs.ts';
-import type { Codec } from '../consensus/replica.ts';
 import type { DiskOperation } from '../world/world.ts';
 
 export class DiskQueue extends SerializableState {
@@ -75,29 +76,25 @@ export class DiskQueue extends SerializableState {
   }
 }
 
-type FieldCodecs = { readonly [Type in DiskOperation['type']]: Codec<Omit<OfType<DiskOperation, Type>, 'type'>> };
+type FileRange = NonNullable<Extract<DiskOperation, { type: 'sync' }>['rewrite']>;
 
-const FILE = record({ file: string });
-const NO_FIELDS = record({});
-const FIELD_CODECS: FieldCodecs = {
-  append: record({ file: string, bytes }),
-  read: record({ file: string, offset: varint, length: varint }),
-  truncate: record({ file: string, length: varint }),
-  rename: record({ file: string, to: string }),
-  sync: FILE,
-  size: FILE,
-  remove: FILE,
-  syncDirectory: NO_FIELDS,
-  list: NO_FIELDS,
-};
+const REWRITE_CODEC = convertingCodec<FileRange | undefined, FileRange | null>(
+  orNull(record<FileRange>({ offset: varint, bytes })),
+  (range) => range ?? null,
+  (range) => range ?? undefined,
+);
 
-const OPERATION_CODEC: Codec<DiskOperation> = {
-  encode: (writer, operation) => {
-    writer.string(operation.type);
-    (FIELD_CODECS[operation.type] as Codec<DiskOperation>).encode(writer, operation);
+export const OPERATION_CODEC = messages<DiskOperation>(
+  ['append', 'sync', 'syncDirectory', 'read', 'size', 'truncate', 'rename', 'remove', 'list'],
+  {
+    append: { file: string, bytes },
+    sync: { file: string, rewrite: REWRITE_CODEC },
+    syncDirectory: {},
+    read: { file: string, offset: varint, length: varint },
+    size: { file: string },
+    truncate: { file: string, length: varint },
+    rename: { file: string, to: string },
+    remove: { file: string },
+    list: {},
   },
-  decode: (reader) => {
-    const type = reader.string() as DiskOperation['type'];
-    return { type, ...FIELD_CODECS[type].decode(reader) } as DiskOperation;
-  },
-};
+);

@@ -35,6 +35,10 @@ class LogHarness {
     return this.#queue.length === 0;
   }
 
+  get nextType(): string | undefined {
+    return this.#queue[0]?.operation.type;
+  }
+
   step(): void {
     const { token, operation } = defined(this.#queue.shift(), 'an operation is in flight');
     this.completedOperations.push(operation);
@@ -461,25 +465,49 @@ describe('an I/O error (R24)', () => {
     expect(indexes(new LogHarness(harness.disk).open())).toEqual([1]);
   });
 
-  it('data loss caused by a failed sync is always detected (R24, L8)', () => {
-    let rejections = 0;
-    for (let seed = 0; seed < 40; seed++) {
-      const harness = new LogHarness(new SimulatedDisk());
-      harness.open();
-      harness.write(1, entry(1));
-      harness.disk.failNext('sync', 'EIO');
-      harness.log.write([entry(2)], 2);
-      harness.runUntilIdle();
-      // The process restarts without a power failure, so the page cache still has the bytes and the next sync succeeds.
-      const restarted = new LogHarness(harness.disk);
-      restarted.open();
-      restarted.write(1, entry(3));
-      restarted.disk.crash(seededRandom(seed));
-      const { recovered, code } = reopen(restarted.disk);
-      if (code === 'CorruptLog') rejections++;
-      else expect(indexes(defined(recovered ?? undefined, 'opened')), `seed ${seed}`).toEqual([1, 2, 3]);
+  /** Writes entries until the `count`th sync fails. Returns how many were acknowledged. */
+  function writeUntilSyncFails(disk: SimulatedDisk, count: number): number {
+    const harness = new LogHarness(disk);
+    harness.log.open();
+    let syncCount = 0;
+    while (harness.log.state !== 'failed') {
+      if (harness.isIdle) harness.log.write([entry(harness.log.persisted + 1, 1, 150)], harness.log.persisted + 1);
+      if (harness.nextType === 'sync' && ++syncCount === count) disk.failNext('sync', 'EIO');
+      harness.step();
     }
-    expect(rejections).toBe(40);
+    return harness.log.persisted;
+  }
+
+  it.each(upTo(9))('a restart after failed sync %i survives a power cut at every step (L13)', (count) => {
+    const disk = new SimulatedDisk();
+    let promised = writeUntilSyncFails(disk, count);
+    // The first restart may meet the same fault.
+    disk.failNext('sync', 'EIO');
+    expect(reopen(disk).code).toBe('DiskError');
+    const restarted = new LogHarness(disk);
+    restarted.log.open();
+    for (let step = 0; restarted.log.persisted < 2; step++) {
+      if (restarted.isIdle) restarted.log.write([entry(promised + 1)], restarted.log.persisted + 1);
+      restarted.step();
+      const { recovered, persisted } = restarted.log;
+      if (recovered !== null) promised = recovered.entries.length + persisted;
+      for (let seed = 0; seed < 8; seed++) {
+        const copy = clone(disk);
+        copy.crash(seededRandom(seed));
+        const found = reopen(copy).recovered;
+        expect(found && indexes(found).slice(0, promised), `step ${step}, seed ${seed}`).toEqual(upTo(promised));
+      }
+    }
+  });
+
+  it('a start needs space only for its boot record, however large the last batch is (L13)', () => {
+    const harness = new LogHarness(new SimulatedDisk(), 1_000_000);
+    harness.open();
+    harness.write(1, entry(1, 1, 100_000));
+    const restarted = new LogHarness(harness.disk, 1_000_000);
+    restarted.open();
+    const appended = restarted.completedOperations.flatMap((each) => (each.type === 'append' ? [...each.bytes] : []));
+    expect(appended.length).toBeLessThan(100);
   });
 
   it('a full disk stops the log, which later reopens with every acknowledged write (R24)', () => {

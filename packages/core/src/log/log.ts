@@ -322,9 +322,9 @@ export class Log extends SerializableState {
     this.#readNext();
   }
 
-  #readNext(): void {
+  #readNext(previousBytes: Uint8Array = EMPTY_BYTES): void {
     const next = this.#unreadSegments[0];
-    if (next === undefined) this.#repair();
+    if (next === undefined) this.#repair(previousBytes);
     else this.#startActivity('size', [{ type: 'size', file: segmentName(next) }]);
   }
 
@@ -364,14 +364,14 @@ export class Log extends SerializableState {
     this.#readBuffer = new Uint8Array(0);
     this.#unreadSegments.shift();
     if (this.#tryOrFail(() => this.#recovery.addSegment(segmentId, bytes, this.#unreadSegments.length === 0)))
-      this.#readNext();
+      this.#readNext(bytes);
   }
 
   /**
    * Truncates a torn tail and syncs the rest. The sync is needed because, after a process crash, valid data may still
-   * be only in the page cache.
+   * be only in the page cache. The last append is written again for it, because its own sync may have failed (L13).
    */
-  #repair(): void {
+  #repair(lastSegmentBytes: Uint8Array): void {
     const recovery = this.#recovery;
     if (!this.#tryOrFail(() => recovery.finish(0))) return;
     // Copy the hard state, so that later writes do not alter the recovered state.
@@ -391,7 +391,11 @@ export class Log extends SerializableState {
       this.#segments.push(segment);
       operations.push({ type: 'append', file: segmentName(1), bytes });
     }
-    operations.push({ type: 'sync', file: segmentName(last?.id ?? 1) }, { type: 'syncDirectory' });
+    // A dropped segment proves that the one before it is durable.
+    const isUnproven = last !== undefined && repair.type !== 'drop';
+    const offset = recovery.lastAppendOffset;
+    const rewrite = isUnproven ? { offset, bytes: lastSegmentBytes.subarray(offset, last.sizeBytes) } : undefined;
+    operations.push({ type: 'sync', file: segmentName(last?.id ?? 1), rewrite }, { type: 'syncDirectory' });
     this.#startActivity('repair', operations);
   }
 

@@ -61,6 +61,8 @@ export class Recovery extends SerializableState {
   readonly hardState = new HardState();
   segments: Segment[] = [];
   lastBatchSequence = 0;
+  /** Where the last valid append begins in its segment. No later batch proves that its sync has succeeded. */
+  lastAppendOffset = 0;
   repair: Repair = { type: 'none', segment: 0, offset: 0, mayBeDamage: false };
   /** Holds the entries instead of the recovered state, if the log's owner has asked for that. */
   readonly encodedEntries: EncodedEntries | null;
@@ -91,6 +93,7 @@ export class Recovery extends SerializableState {
     this.#addFirstBatch(first);
     const segment: Segment = { id: segmentId, sizeBytes: first.endOffset, lastIndex: 0 };
     this.segments.push(segment);
+    this.lastAppendOffset = 0;
     while (segment.sizeBytes < bytes.length) {
       const batch = readBatch(bytes, segmentId, segment.sizeBytes, this.#rules);
       if (batch === null) {
@@ -98,6 +101,7 @@ export class Recovery extends SerializableState {
         return;
       }
       this.#addBatch(batch, segment);
+      this.lastAppendOffset = batch.offset;
       segment.sizeBytes = batch.endOffset;
     }
   }
@@ -131,6 +135,7 @@ export class Recovery extends SerializableState {
   serializeFields(field: FieldSerializer): void {
     serializeNested(field, this.hardState);
     this.lastBatchSequence = field(varint, this.lastBatchSequence);
+    this.lastAppendOffset = field(varint, this.lastAppendOffset);
     this.repair = field(REPAIR_CODEC, this.repair);
     this.segments = field(list(SEGMENT_CODEC), this.segments);
     this.#entries = field(list(entryCodec), this.#entries);

@@ -46,10 +46,19 @@ export interface Disk {
   submit(token: number, operation: DiskOperation): void;
 }
 
+interface FileRange {
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+}
+
 export type DiskOperation =
   | { readonly type: 'append'; readonly file: string; readonly bytes: Uint8Array }
-  /** Once this completes, the bytes appended to the file so far survive a power failure. */
-  | { readonly type: 'sync'; readonly file: string }
+  /**
+   * Once this completes, the bytes appended to the file so far survive a power failure. That does not hold for bytes
+   * whose sync has failed before, even in an earlier process: Linux keeps them readable, but marks their pages clean.
+   * The disk therefore first overwrites the range `rewrite` in place, with the bytes that it already has.
+   */
+  | { readonly type: 'sync'; readonly file: string; readonly rewrite?: FileRange | undefined }
   /** Once this completes, earlier creations, renames and removals of files survive a power failure. */
   | { readonly type: 'syncDirectory' }
   | { readonly type: 'read'; readonly file: string; readonly offset: number; readonly length: number }

@@ -94,8 +94,11 @@ await rm(BALLAST_FILE);
 report('space freed: previously blocked deletes', await blockedDeletes.then(() => 'done', codeOf));
 while ((await put(member, 'after')) !== 'done') await new Promise((resolve) => setTimeout(resolve, 20));
 report('missing', await findMissingKeys(member));
+await member.put('last batch', new Uint8Array(10 * VALUE_BYTES));
 await member.close();
 report('stopped', (await member.stopped)?.message ?? 'without an error');
+// A start writes the log's last batch again, and must not need space for that.
+await writeFile(BALLAST_FILE, new Uint8Array((await readFreeBytes()) - VALUE_BYTES));
 const restarted = await startMember(options);
 report('missing after a restart', await findMissingKeys(restarted));
 await restarted.close();

@@ -49,7 +49,8 @@ export interface ReplicatedStateMachine<Command, Result, State, View> {
 export interface DiskStateMachine<Command, Result, View> {
   /**
    * Opens the state in this directory, which exists and may be empty. Returns the record of the last commit, or null if
-   * there was none. Changes applied after that commit must be discarded, because they are applied again.
+   * there was none. Changes applied after that commit must be discarded, because they are applied again. After a
+   * failed sync, a file may show bytes that the disk lacks, so write an unproven tail again before you build on it.
    */
   open(directory: string): Uint8Array | null;
   /**

@@ -3,13 +3,14 @@
  * its shadow (a private copy of the database). Other machines then apply those batches. A large batch is split into
  * *parts*, one per log entry. B1 to B4 in the titles are invariants in sqlite/SPEC.md.
  */
-import { readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { findUnsyncedAfter } from '@polder/test-support/written-files';
 import fc from 'fast-check';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
+import { interceptFiles } from '../../storage/fault-sweep/intercept.test-support.ts';
 import { numbersCte } from '../cluster.test-support.ts';
 import { restoreSqlite } from '../restore.ts';
 import { apply, createCrashImage, loadMachine, makeBatch, write } from './machine.test-support.ts';
@@ -152,4 +153,18 @@ it('a commit is durable once sync() resolves, and a snapshot once restore() reso
   // The main database file needs no sync, because it has not changed since it was created.
   expect(await findUnsyncedAfter(directory, () => machine.sync(), /shadow|-shm$|sqlite$/)).toEqual([]);
   expect(await findUnsyncedAfter(copyDirectory, () => restore(machine.copy(), copyDirectory))).toEqual([]);
+});
+
+it('a start writes the same WAL again before it syncs, because an earlier sync may have failed (B3)', async () => {
+  const first = await loadMachine();
+  await write(first, CHANGES.many);
+  await first.sync();
+  const directory = createCrashImage(first);
+  const wal = join(directory, `${basename(first.path)}-wal`);
+  const before = readFileSync(wal);
+  const operations: string[] = [];
+  onTestFinished(interceptFiles((operation, path) => path === wal && operations.push(operation)));
+  await loadMachine(directory);
+  expect(operations.join()).toMatch(/write.*fsync/);
+  expect(readFileSync(wal).equals(before)).toBe(true);
 });

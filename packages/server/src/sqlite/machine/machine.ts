@@ -11,7 +11,7 @@ import { explainSystemError, isShortage } from '@polder/core/internal';
 import { classifyError, fatalSystemError } from '../../base/system-errors.ts';
 import type { SelfCheckingMachine } from '../../embed/state-machine/disk/disk-machine.ts';
 import type { ApplyContext } from '../../embed/state-machine/state-machine.ts';
-import { readAt } from '../../storage/disk/file-io.ts';
+import { readAt, rewriteInPlace } from '../../storage/disk/file-io.ts';
 import { syncDirectory, syncFile } from '../../storage/disk/sync-directory.ts';
 import { replaceFile } from '../../storage/disk/temporary-files.ts';
 import { LegacyDatabase } from '../legacy/legacy-database.ts';
@@ -152,7 +152,9 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     if (stored !== null && stored.spool !== null) await this.batches.recover(stored.spool);
     if (existsSync(join(directory, LEGACY_FILE))) this.legacy = new LegacyDatabase(join(directory, LEGACY_FILE));
     // Sync everything: data left by an earlier process counts as durable from now on, and SQLite has just created the
-    // WAL file.
+    // WAL file. That process may have stopped because a WAL's sync had failed.
+    for (const wal of [REPLICA_FILE, LEGACY_FILE].map((name) => join(directory, `${name}-wal`)))
+      if (existsSync(wal)) await rewriteInPlace(wal);
     await Promise.all([replica.sync(), this.legacy?.sync(), syncDirectory(directory)]);
     this.#usesPages = stored?.usesPages ?? false;
     this.#durableSequence = state.sequence;

@@ -83,6 +83,17 @@ test('operations on one file are executed and reported in the order of submissio
   expect(byToken.get(9)).toEqual({ type: 'bytes', bytes: utf8('hello!') });
 });
 
+test('a sync overwrites its range in place, and later appends still go to the end (L13)', async () => {
+  const results = await run(await openDisk(), [
+    append('log', 'hello world'),
+    // Other bytes than the file has make the write visible.
+    { type: 'sync', file: 'log', rewrite: { offset: 6, bytes: utf8('WORLD') } },
+    append('log', '!'),
+    { type: 'read', file: 'log', offset: 0, length: 100 },
+  ]);
+  expect(new Map(results).get(3)).toEqual({ type: 'bytes', bytes: utf8('hello WORLD!') });
+});
+
 test('a list operation reflects all earlier operations, and hides the lock and identity files', async () => {
   const results = await run(await openDisk(), [
     append('b', ''),

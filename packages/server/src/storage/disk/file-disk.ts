@@ -76,6 +76,7 @@ interface CoalescableAppend {
 type Predecessors = readonly (Promise<void> | undefined)[];
 
 type Append = Extract<DiskOperation, { type: 'append' }>;
+type Sync = Extract<DiskOperation, { type: 'sync' }>;
 type Failure = Extract<DiskResult, { type: 'error' }>;
 
 export class FileDisk implements Disk {
@@ -230,7 +231,8 @@ export class FileDisk implements Disk {
     assert(this.#onResult !== null, 'completions have a receiver');
     const names = affectedFiles(operation);
     for (const name of names) assert(FILE_NAME_PATTERN.test(name) && !isReservedName(name), 'files have plain names');
-    if (operation.type === 'sync' && this.#coalesceSync(token, operation.file)) return;
+    if (operation.type === 'sync' && operation.rewrite === undefined && this.#coalesceSync(token, operation.file))
+      return;
     for (const name of names) this.#coalescableAppends.delete(name);
     // An operation on the whole directory waits for all earlier ones.
     const predecessors: Predecessors[number][] =
@@ -353,7 +355,7 @@ export class FileDisk implements Disk {
       case 'append':
         return this.#append(operation.file, operation.bytes);
       case 'sync':
-        return this.#sync(operation.file);
+        return this.#sync(operation);
       case 'syncDirectory':
         await this.#directoryFile.sync();
         return { type: 'done' };
@@ -404,8 +406,10 @@ export class FileDisk implements Disk {
     return this.#retrier?.run(operation, waitsForSpace) ?? operation();
   }
 
-  async #sync(name: string): Promise<DiskResult> {
+  async #sync({ file: name, rewrite }: Sync): Promise<DiskResult> {
     const handle = this.#handles.get(name) ?? (await this.#open(name, 'existing'));
+    if (rewrite !== undefined)
+      await this.#retry(async () => this.#fileSystem.overwrite?.(this.#path(name), rewrite.bytes, rewrite.offset));
     await handle.file.datasync();
     handle.isDirty = false;
     return { type: 'done' };

@@ -2,6 +2,7 @@
 import { fdatasync, write, writeSync } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { join } from 'node:path';
+import { writeAt } from './file-io.ts';
 import { windowsFileSystem } from './windows-file-system.ts';
 
 export interface OpenFile {
@@ -32,6 +33,11 @@ export interface FileSystem {
    * the lock.
    */
   open(path: string, mode: 'append' | 'existing' | 'directory' | 'replace' | 'locked'): Promise<OpenFile>;
+  /**
+   * Replaces bytes of a file in place, without a sync. A file system needs this if bytes whose sync has failed stay
+   * readable.
+   */
+  overwrite?(path: string, bytes: Uint8Array, position: number): Promise<void>;
   mkdir(path: string): Promise<string | undefined>;
   rename(from: string, to: string): Promise<void>;
   unlink(path: string): Promise<void>;
@@ -129,7 +135,20 @@ const unixFileSystem: FileSystem = {
   stat: (path) => fs.stat(path),
 };
 
-export const realFileSystem: FileSystem = process.platform === 'win32' ? windowsFileSystem(fs) : unixFileSystem;
+/** Opens the file anew, because Linux ignores the position of a write if the descriptor has O_APPEND. */
+async function overwrite(path: string, bytes: Uint8Array, position: number): Promise<void> {
+  const file = await fs.open(path, O_RDWR);
+  try {
+    writeAt(file.fd, bytes, position);
+  } finally {
+    await file.close();
+  }
+}
+
+export const realFileSystem: FileSystem = {
+  ...(process.platform === 'win32' ? windowsFileSystem(fs) : unixFileSystem),
+  overwrite,
+};
 
 /** Makes existing files unreadable by other users of the machine. Files that belong to another user keep their mode. */
 export async function restrictPermissions(directory: string): Promise<void> {

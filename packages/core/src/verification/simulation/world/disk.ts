@@ -310,6 +310,7 @@ export class SimulatedDisk extends SerializableState {
     if (content === undefined) return notFoundError(operation.file);
     switch (operation.type) {
       case 'sync':
+        if (operation.rewrite !== undefined) content.overwrite(operation.rewrite.offset, operation.rewrite.bytes);
         content.sync();
         return DONE;
       case 'truncate':

@@ -1,10 +1,8 @@
 import { assert, defined } from '../../../base/assert.ts';
 import type { Random } from '../../../base/random.ts';
 import {
-  bytes,
   type FieldSerializer,
   list,
-  messages,
   orNull,
   record,
   SerializableState,
@@ -12,6 +10,7 @@ import {
   varint,
   varintOr,
 } from '../../../consensus/codecs.ts';
+import { OPERATION_CODEC } from '../../../log/disk-queue.ts';
 import type { Clock, Disk, DiskOperation, DiskResult, Network, World } from '../../../world/world.ts';
 import { SimulatedDisk } from './disk.ts';
 import type { EventQueue } from './event-queue.ts';
@@ -40,21 +39,7 @@ interface InFlightOperation {
   readonly operation: DiskOperation;
 }
 
-const operationCodec = messages<DiskOperation>(
-  ['append', 'sync', 'syncDirectory', 'read', 'size', 'truncate', 'rename', 'remove', 'list'],
-  {
-    append: { file: string, bytes },
-    sync: { file: string },
-    syncDirectory: {},
-    read: { file: string, offset: varint, length: varint },
-    size: { file: string },
-    truncate: { file: string, length: varint },
-    rename: { file: string, to: string },
-    remove: { file: string },
-    list: {},
-  },
-);
-const IN_FLIGHT_CODEC = record<InFlightOperation>({ token: varint, operation: operationCodec });
+const IN_FLIGHT_CODEC = record<InFlightOperation>({ token: varint, operation: OPERATION_CODEC });
 
 /** One member's simulated environment: its clock, its network connection, and a disk that survives its crashes. */
 export class MemberWorld extends SerializableState implements World {
