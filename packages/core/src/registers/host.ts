@@ -5,6 +5,7 @@
 import { assert } from '../base/assert.ts';
 import { type ByteReader, encodeShortLived } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
+import type { VectorClock } from '../clocks/index.ts';
 import {
   type FieldSerializer,
   json,
@@ -140,6 +141,11 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
   /** Starts a pull from every peer in the next turn. `peerProgress` says when it has finished. */
   sync(): void {
     this.inbox.push({ type: 'sync' });
+  }
+
+  /** Returns the responsive members that are known to hold all the writes that `vector` counts. */
+  findHolders(vector: VectorClock): number[] {
+    return this.#replica.findHolders(vector);
   }
 
   peerProgress(): PeerProgress[] {

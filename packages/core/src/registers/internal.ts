@@ -4,3 +4,4 @@ export { minBlockingSetSize } from '../consensus/epochs.ts';
 export type { RegistersBackup } from './backup.ts';
 export { EXPIRY_RULES, majoritySize } from './options.ts';
 export { findWriteOptionsProblem, type TimeLeft } from './request.ts';
+export { VECTOR_CLOCK } from './version.ts';

@@ -30,6 +30,8 @@ export const CHANNELS = {
   sqlite: 9,
   /** Pings, and the trials of a slow leader's successor (host/slow-members). */
   delays: 10,
+  /** Requests to drain the registers before a removal, and their replies (registers/drain.ts). */
+  drain: 11,
 
   // The remaining numbers are reserved for the transport.
   /** Requests for receipts, and the receipts, by which a sender paces itself (transport/pacer.ts). */

@@ -170,7 +170,14 @@ export class RegistersEngine {
 
   get view(): Pick<
     RegistersHost,
-    'usage' | 'isUpgraded' | 'isLogSuspect' | 'isInMinority' | 'isShortOfMemory' | 'peerProgress' | 'openBackup'
+    | 'usage'
+    | 'isUpgraded'
+    | 'isLogSuspect'
+    | 'isInMinority'
+    | 'isShortOfMemory'
+    | 'peerProgress'
+    | 'findHolders'
+    | 'openBackup'
   > {
     return this.#registersHost;
   }

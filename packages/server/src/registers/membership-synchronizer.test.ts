@@ -51,7 +51,7 @@ function createLeader(situation: Situation) {
   synchronizer.check();
   const connected = members.filter((id) => !disconnected.includes(id));
   const isAllowed = (nextVoters: number[]) =>
-    synchronizer.findChangeBlocker({ members: toMembers(nextVoters, []) as never, connected }) === null;
+    synchronizer.findChangeBlocker({ members: toMembers(nextVoters, []) as never, connected, drained: [] }) === null;
   return { synchronizer, machine, submit, isAllowed };
 }
 

@@ -88,12 +88,12 @@ it('registers follow the cluster’s membership, and keep writes made at every l
 }, 240_000);
 
 /** Creates a network that drops the registers' frames to the members for which `isBlocked` is true. */
-function createNetwork(isBlocked: (member: number) => boolean): LocalNetwork {
+function createNetwork(isBlocked: (member: number, frame: Uint8Array) => boolean): LocalNetwork {
   const network = new LocalNetwork();
   const join = network.join.bind(network);
   network.join = (handshake, directoryId, onFrame) =>
     join(handshake, directoryId, (from, senderDirectoryId, frame, channel) => {
-      if (channel !== CHANNELS.registers || !isBlocked(handshake.member))
+      if (channel !== CHANNELS.registers || !isBlocked(handshake.member, frame))
         onFrame(from, senderDirectoryId, frame, channel);
     });
   return network;
@@ -156,3 +156,35 @@ function isJoining({ registers }: Member): boolean {
     return false;
   }
 }
+
+it.each(['leader', 'follower'])('a %s is removed only once a peer has its eventual writes', async (role) => {
+  let isBlocked = true;
+  const network = createNetwork((_, frame) => isBlocked && Buffer.from(frame).includes('value'));
+  const options = { network, members: [1, 2, 3].map((id) => ({ id, name: `m${id}` })) };
+  await using m1 = await startMember({ ...options, name: 'm1' });
+  await using m2 = await startMember({ ...options, name: 'm2' });
+  await using m3 = await startMember({ ...options, name: 'm3' });
+  const all = [m1, m2, m3];
+  for (const member of all) await Promise.all([readStrong(member, 'key'), member.put('key', '', LONG_TIMEOUT)]);
+  const leaving = all.find((member) => member.status().role === role) ?? m1;
+  const staying = leaving === m1 ? m2 : m1;
+  const acknowledged: string[] = [];
+  const write = () =>
+    leaving.registers.write(`key/${acknowledged.length}`, 'value', { level: 'eventual' }).then(
+      () => acknowledged.push(`key/${acknowledged.length}`) && 'acknowledged',
+      ({ code, outcome }) => `${code} ${outcome}`,
+    );
+
+  expect(await write()).toBe('acknowledged');
+  const giveUp = new AbortController();
+  const removal = staying.membership.remove(leaving.name, { signal: giveUp.signal, ...LONG_TIMEOUT });
+  await expect.poll(write).toBe('Stopped notApplied');
+  giveUp.abort();
+  await expect(removal).rejects.toThrow();
+  await expect.poll(write).toBe('acknowledged');
+
+  isBlocked = false;
+  await staying.membership.remove(leaving.name, LONG_TIMEOUT);
+  await leaving.stopped;
+  for (const key of acknowledged) expect(await readStrong(staying, key)).toBe('value');
+});

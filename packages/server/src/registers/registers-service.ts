@@ -3,7 +3,7 @@
  * fails, the rest of the member keeps running.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { findConfiguredMember, type Network, type PolderError } from '@polder/core';
+import { findConfiguredMember, type Network, type PolderError, VectorClock } from '@polder/core';
 import {
   getRetryTag,
   type HostStatus,
@@ -22,6 +22,7 @@ import type { SectionSource } from '../storage/backup/backup.ts';
 import { realFileSystem } from '../storage/disk/file-system.ts';
 import { openRegistersSection } from './backup.ts';
 import { Capacity, type MemberSpace } from './capacity.ts';
+import { Drain, type DrainHost } from './drain.ts';
 import { type EngineOptions, type MemberHost, RegistersEngine } from './engine.ts';
 import { adviceFor, NOT_OPEN_REASON, RegisterError, type RegisterErrorCode } from './error.ts';
 import { type ClusterView, MembershipSynchronizer } from './membership-synchronizer.ts';
@@ -51,12 +52,15 @@ interface Opening {
 
 export type ClusterMemberHost = MemberHost &
   ClusterView &
+  DrainHost &
   Pick<Host<never, never, never, never>, 'admission' | 'addressesOf' | 'delays' | 'telemetry'>;
 
 export interface ServiceOptions extends Pick<EngineOptions, 'buckets' | 'initial' | 'fileSystem' | 'volume'> {
   /** The initial members, if this member is one of them, or null if it joined the cluster later. */
   readonly initialMembers: readonly number[] | null;
   readonly space: MemberSpace;
+  /** Commits an entry without an effect to the cluster's log. */
+  readonly commitBarrier: () => Promise<unknown>;
 }
 
 /**
@@ -74,6 +78,11 @@ export function findInitialMembers(member: ClusterMemberHost): readonly number[]
   return initialMembers.includes(options.self.id) ? initialMembers : null;
 }
 
+/** Whether a request is a write that may be acknowledged before a majority has it. */
+function mayBeHeldAlone(request: RegisterRequest): boolean {
+  return isWrite(request) && (request.level !== 'strong' || request.degradeTo !== null);
+}
+
 async function stopEngine(opening: Opening | null): Promise<void> {
   opening?.controller.abort();
   await (await opening?.engine)?.stop();
@@ -84,6 +93,7 @@ export class RegistersService {
   readonly #memberHost: ClusterMemberHost;
   readonly #options: Omit<ServiceOptions, 'initialMembers'>;
   readonly #synchronizer: MembershipSynchronizer;
+  readonly #drain: Drain;
   readonly #network: Network;
   readonly #capacity: Capacity;
   readonly #pendingRequests = new Map<number, PendingRequest>();
@@ -103,6 +113,11 @@ export class RegistersService {
     this.#options = options;
     this.#capacity = new Capacity(options.space, () => this.usage.heapBytes);
     this.#network = memberHost.links.openChannel(CHANNELS.registers, (...args) => this.#engine?.receive(...args));
+    this.#drain = new Drain(memberHost, {
+      getFinalVector: () => this.#getFinalVector(),
+      findHolders: (vector) => (this.failure === null ? (this.#engine?.view.findHolders(vector) ?? []) : []),
+      commitBarrier: options.commitBarrier,
+    });
     this.#synchronizer = new MembershipSynchronizer(memberHost, memberHost.options.self.id, {
       status: () => this.status(),
       changeMembership: (membership) => this.#engine?.changeMembership(membership),
@@ -182,7 +197,14 @@ export class RegistersService {
 
   /** Returns why a membership change must wait for the registers, or null if it is safe. */
   findChangeBlocker(change: PlannedChange): PolderError | null {
-    return this.#synchronizer.findChangeBlocker(change);
+    return this.#synchronizer.findChangeBlocker(change) ?? this.#drain.findChangeBlocker(change);
+  }
+
+  #getFinalVector(): VectorClock | null {
+    // Failed registers can hand nothing over.
+    if (!this.hasRegisters || this.failure !== null) return VectorClock.empty;
+    const isWriting = [...this.#pendingRequests.values()].some(({ request }) => mayBeHeldAlone(request));
+    return isWriting ? null : (this.status()?.vector ?? null);
   }
 
   /**
@@ -248,7 +270,8 @@ export class RegistersService {
   }
 
   #earlyRejection(request: RegisterRequest, signal: AbortSignal | undefined): RegisterError | null {
-    if (this.#isStopped) return this.#rejectionError(request, 'Stopped');
+    if (this.#isStopped || (this.#drain.isDraining && mayBeHeldAlone(request)))
+      return this.#rejectionError(request, 'Stopped');
     if (this.failure !== null) return this.#rejectionError(request, 'Failed');
     if (signal?.aborted === true) return this.#rejectionError(request, 'Cancelled');
     if (!isWrite(request) && this.#isFetchingData) return this.#rejectionError(request, 'NotServed');
@@ -340,6 +363,8 @@ export class RegistersService {
         return (
           this.failure && `The registers of this member have failed (${this.failure.message}). Ask another member.`
         );
+      case 'Stopped':
+        return this.#isStopped ? null : 'This member is being removed. Ask another one.';
       case 'NoSpace': {
         const { fullReason } = this.#capacity;
         const away = (this.status()?.away ?? []).map((id) => this.#nameOf(id)).join(', ');

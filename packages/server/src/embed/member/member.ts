@@ -4,7 +4,7 @@
  */
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { PolderError, protocolOf } from '@polder/core';
-import { DurableKvStateMachine, type KvRequest, type KvResult, KvStateMachine } from '@polder/core/kv';
+import { DurableKvStateMachine, encodeKvRequest, type KvRequest, type KvResult, KvStateMachine } from '@polder/core/kv';
 import { parseDuration } from '@polder/resilience/duration';
 import { AccessControl, type MemberServices } from '../../api/auth/access.ts';
 import { type JsonWebTokens, parseTokenSetting } from '../../api/auth/json-web-tokens.ts';
@@ -326,6 +326,8 @@ function startRegisters(
     ...fileSystemOption,
     initialMembers,
     space,
+    commitBarrier: () =>
+      host.requests.propose(encodeKvRequest({ type: 'txn', compare: [], success: [], failure: [] }), {}),
   });
   host.membershipService.setChangeGuard((change) => service.findChangeBlocker(change));
   host.replacement.setRegistersFailureSource(() => service.failure);

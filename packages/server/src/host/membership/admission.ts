@@ -86,6 +86,8 @@ interface Greeting {
   readonly isOperatorRequest?: boolean;
   /** Whether the peer answers pings and requests for receipts. Releases up to 0.5.0 do not. */
   readonly sendsReceipts?: boolean;
+  /** Whether the peer drains its registers before its removal. Releases up to 0.6.0 do not. */
+  readonly canDrain?: boolean;
 }
 
 type NamedNotice = ReplacementNotice & { readonly name: string };
@@ -301,6 +303,7 @@ export class Admission implements RulesPeers {
     writer.varint(this.#options.restoreGuard?.backupId ?? NO_BACKUP);
     writer.bool(this.#ownReplacement?.isOperatorRequest ?? false);
     writer.bool(true); // `sendsReceipts`
+    writer.bool(true); // `canDrain`
     return writer.finish();
   }
 
@@ -604,6 +607,7 @@ function decodeGreeting(frame: Uint8Array): (Greeting & { readonly requestsReply
       backupId,
       isOperatorRequest: reader.remaining > 0 && reader.bool(),
       sendsReceipts: reader.remaining > 0 && reader.bool(),
+      canDrain: reader.remaining > 0 && reader.bool(),
     };
   } catch (error) {
     if (error instanceof PolderError) return undefined;

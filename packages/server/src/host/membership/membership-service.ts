@@ -60,6 +60,8 @@ export interface PlannedChange {
   readonly members: Configuration['members'];
   /** The leader, and the members that are connected to it. */
   readonly connected: readonly number[];
+  /** The removed members that must first hand over their data. One that replaces itself has none to give. */
+  readonly drained: readonly number[];
 }
 
 /** Returns why a change must wait (`ChangeUnderWay` or `LearnerBehind`), or null. */
@@ -234,14 +236,18 @@ export class MembershipService {
    * Makes all changes in one step if the guard allows. Otherwise makes the promotions if it allows those, and throws the
    * guard's error, so that the caller retries the rest. Only the leader calls this.
    */
-  async changeInSteps(changes: readonly MembershipChange[], signal: AbortSignal): Promise<void> {
+  async changeInSteps(
+    changes: readonly MembershipChange[],
+    signal: AbortSignal,
+    drained: readonly number[] = [],
+  ): Promise<void> {
     const hasSecondStep = changes.some(({ type }) => type !== 'promote');
     const isDone = ({ type, id }: MembershipChange): boolean =>
       type === 'promote' &&
       findConfiguredMember(this.#configuration(), id)?.votes === true &&
       changes.every((other) => other.type === 'promote' || other.id !== id);
     const outstanding = hasSecondStep ? changes.filter((change) => !isDone(change)) : changes;
-    const blocker = this.#findBlocker(outstanding);
+    const blocker = this.#findBlocker(outstanding, drained);
     if (blocker === null) return this.#change(outstanding, signal);
     const promotions = outstanding.filter(({ type }) => type === 'promote');
     if (hasSecondStep && promotions.length > 0) await this.changeInSteps(promotions, signal);
@@ -249,11 +255,11 @@ export class MembershipService {
   }
 
   /** Asks the guard. Throws if the changes are invalid, because waiting would not help. */
-  #findBlocker(changes: readonly MembershipChange[]): PolderError | null {
+  #findBlocker(changes: readonly MembershipChange[], drained: readonly number[]): PolderError | null {
     this.#validateChanges(changes);
     const { member, transport } = this.#options;
     const members = applyChanges(this.#configuration(), changes).members.filter(({ leaves }) => !leaves);
-    return this.#changeGuard({ members, connected: [member, ...transport.reachable()] });
+    return this.#changeGuard({ members, connected: [member, ...transport.reachable()], drained });
   }
 
   // ── changes ─────────────────────────────────────────────────────────────────────────────────────────────────
@@ -274,7 +280,8 @@ export class MembershipService {
       const isDone = isMarkedVoter && change.type === 'promote' && waits && !configuration.joint;
       if (!isDone) outstanding.push(change);
     }
-    if (outstanding.length > 0) await this.changeInSteps(outstanding, signal);
+    const removed = outstanding.flatMap(({ type, id }) => (type === 'remove' ? id : []));
+    if (outstanding.length > 0) await this.changeInSteps(outstanding, signal, removed);
     return changes[0]?.member ?? 0;
   }
 
