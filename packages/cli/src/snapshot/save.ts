@@ -30,12 +30,16 @@ export async function saveSnapshot(
   const { name, url } = await chooseSource(cluster, member);
   try {
     await withTemporaryFile(file, async (tempPath) => {
-      const sha256 = await download(url, tempPath);
+      const { sha256, mayBeStale } = await download(url, tempPath);
       const { revision, keys, fileBytes, registers } = await inspectSnapshot(tempPath);
       await rename(tempPath, file);
       await syncDirectory(dirname(file));
       terminal.progress(`${file}: ${pluralize(keys, 'key')} at revision ${revision}, ${fileBytes} bytes, from ${name}`);
       terminal.progress(describeRegisters(registers));
+      if (mayBeStale)
+        terminal.progress(
+          `Warning: ${name} reached no majority, so this backup may lack acknowledged writes. Save another one when "polder status" shows a leader.`,
+        );
       terminal.data(sha256);
     });
   } catch (error) {
@@ -54,24 +58,37 @@ async function chooseSource(cluster: LocatedCluster, name: string | undefined): 
   throw new CommandError(ExitCode.usage, `There is no member "${name}". The members are ${names}.`);
 }
 
-/** Polls while any member responds, because a busy leader either comes back or is replaced in an election. */
+/**
+ * Polls while any member responds, because a busy leader either comes back or is replaced in an election. Without a
+ * leader, returns the member that has applied the most.
+ */
 async function findLeader(cluster: LocatedCluster): Promise<{ name: string; url: string }> {
   let timeoutMs = cluster.timeoutMs ?? DEFAULT_TIMEOUT_MS;
   const deadlineMs = performance.now() + timeoutMs;
+  let newest: { member: { name: string; url: string }; applied: number } | undefined;
   while (timeoutMs > 0) {
     const { responses } = await probeMembers({ ...cluster, timeoutMs }, fetchStatus, UNTIL_LEADER);
     const leader = cluster.members[responses.findIndex(isLeader)];
     if (leader !== undefined) return leader;
     if (!hasAnyResponse(responses)) break;
+    for (const [index, member] of cluster.members.entries()) {
+      const applied = responses[index]?.applied ?? -1;
+      if (applied > (newest?.applied ?? -1)) newest = { member, applied };
+    }
     await sleep(POLL_MS);
     timeoutMs = deadlineMs - performance.now();
   }
-  const text = 'No leader answers. To save the data of another member, which may be stale, add --member NAME.';
-  throw new CommandError(ExitCode.noCluster, text);
+  if (newest !== undefined) return newest.member;
+  throw new CommandError(ExitCode.noCluster, 'No member answers, so no backup was made. Run "polder status".');
 }
 
-/** Downloads the snapshot with an idle timeout, and returns its SHA-256 hash. */
-async function download(url: string, tempPath: string): Promise<string> {
+interface Download {
+  readonly sha256: string;
+  readonly mayBeStale: boolean;
+}
+
+/** Downloads the snapshot with an idle timeout. */
+async function download(url: string, tempPath: string): Promise<Download> {
   const idleTimeout = new AbortController();
   const timer = setTimeout(
     () => idleTimeout.abort(new Error(`no data for ${IDLE_TIMEOUT_MS / 1_000} s`)),
@@ -93,7 +110,12 @@ function parseErrorCode(body: string): unknown {
   }
 }
 
-async function streamToFile(url: string, tempPath: string, signal: AbortSignal, onBytes: () => void): Promise<string> {
+async function streamToFile(
+  url: string,
+  tempPath: string,
+  signal: AbortSignal,
+  onBytes: () => void,
+): Promise<Download> {
   const response = await createMemberClient(url).fetch('/polder/snapshot', { asUser: true, signal });
   if (!response.ok || response.body === null) {
     const text = (await response.text()).trim();
@@ -117,5 +139,5 @@ async function streamToFile(url: string, tempPath: string, signal: AbortSignal, 
   } finally {
     await handle.close();
   }
-  return `${hash.digest('hex')}`;
+  return { sha256: hash.digest('hex'), mayBeStale: response.headers.get('polder-linearizable') === 'false' };
 }

@@ -108,6 +108,17 @@ describe('polder snapshot', () => {
     expect(newIdentity.directory).not.toBe(oldIdentity.directory);
   });
 
+  it('saves without a majority too, and warns only then', async () => {
+    await startCluster('--members', '3', '--breakable', '--data', pathTo('minority'));
+    await polder('put', 'key', 'value');
+    const save = (...args: string[]) =>
+      execFileAsync(process.execPath, [COMMAND, 'snapshot', 'save', pathTo('last'), ...args], { env: environment() });
+    expect((await save('--member', 'm3')).stderr).not.toContain('reached no majority');
+    for (const name of ['m1', 'm2']) await polder('fail', name);
+    expect((await save()).stderr).toMatch(/1 key at revision 2.*m3 reached no majority/s);
+    await stopCluster();
+  });
+
   it('rejects corrupt or truncated backups and non-empty directories, leaving no files behind', async () => {
     const bytes = await readFile(pathTo('backup'));
     await writeFile(pathTo('cut'), bytes.subarray(0, bytes.length - 5));

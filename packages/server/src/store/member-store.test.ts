@@ -7,7 +7,7 @@ import type { Store } from './store.ts';
 const host = {
   options: { cluster: 'polder', self: { id: 1, name: 'm1' } },
   machine: new KvStateMachine(),
-  requests: { assertReadable: () => undefined, snapshot: () => 'a snapshot' },
+  requests: { assertReadable: () => undefined, readLinearizably: async () => {}, snapshot: () => 'a snapshot' },
 };
 const store = new MemberStore(
   host as unknown as KvHost,

@@ -55,6 +55,7 @@ export const PERMISSIONS = {
   propose: 'request',
   read: 'request',
   startRead: 'request',
+  catchUpForBackup: 'root',
   snapshot: 'root',
   openRegisters: 'root',
   versions: 'root',
@@ -227,6 +228,20 @@ export class MemberStore implements Store {
   /** Returns an error code if the client is not authorized for `request`, and null otherwise. */
   findAuthError(request: InternalRequest): KvErrorCode | null {
     return this.#client === null ? null : this.#client.authorizer.findAuthError(this.#client.caller, request);
+  }
+
+  async catchUpForBackup(): Promise<boolean> {
+    this.#requirePermission('catchUpForBackup');
+    try {
+      await this.readBarrier({});
+      return true;
+    } catch (error) {
+      if (!(error instanceof OperationError)) throw error;
+      const message =
+        'a backup may lack acknowledged writes, because no majority has confirmed the state of this member';
+      this.#host.options.logger.warn({ reason: error.code }, message);
+      return false;
+    }
   }
 
   snapshot(): SnapshotEncoder {

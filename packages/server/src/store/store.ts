@@ -155,6 +155,8 @@ export interface Store {
   startRead(request: KvRequest, options?: StoreReadOptions): StartedRead | Promise<StartedRead>;
   /** A read barrier: resolves once a quorum has confirmed that this member's state is up to date. */
   readBarrier(options: CallOptions): Promise<void>;
+  /** The read barrier of a backup. Without a quorum, it logs a warning and resolves with false. */
+  catchUpForBackup(): Promise<boolean>;
   /** Opens a snapshot of this member's own state, which may be stale. The caller must close it. Throws `Stopped`. */
   snapshot(): SnapshotEncoder;
   /** Opens the registers' section of a backup. */

@@ -83,6 +83,10 @@ export class MemoryStore implements Store {
     return null;
   }
 
+  async catchUpForBackup(): Promise<boolean> {
+    return true;
+  }
+
   snapshot(): SnapshotEncoder {
     if (this.failureCode !== null) throw new PolderError(this.failureCode, 'injected failure');
     const source = this.machine.openSnapshot();

@@ -15,6 +15,7 @@ export class BackupStream implements DuplexHandler {
   readonly #store: Store;
   readonly #client: DuplexClient;
   #backup: Backup | null = null;
+  #isRequested = false;
   #bytesLeft = 0;
   /** Resumes a backup that is waiting for its client. */
   #resumeSending: () => void = () => undefined;
@@ -25,14 +26,9 @@ export class BackupStream implements DuplexHandler {
   }
 
   onMessage(): void {
-    if (this.#backup !== null) throw new GrpcError(GrpcCode.internal, 'grpc: a snapshot call carries one request');
-    try {
-      this.#backup = new Backup(this.#store.snapshot(), this.#store.openRegisters);
-    } catch (error) {
-      throw toEtcdError(error, NEVER_ABORTED);
-    }
-    this.#bytesLeft = this.#store.status().sizeBytes;
-    void this.#send(this.#backup);
+    if (this.#isRequested) throw new GrpcError(GrpcCode.internal, 'grpc: a snapshot call carries one request');
+    this.#isRequested = true;
+    void this.#send();
   }
 
   onEnd(): void {
@@ -44,13 +40,19 @@ export class BackupStream implements DuplexHandler {
   }
 
   onClose(): void {
+    this.#isRequested = false;
     this.#backup?.close();
     this.#backup = null;
     this.#resumeSending();
   }
 
-  async #send(backup: Backup): Promise<void> {
+  async #send(): Promise<void> {
     try {
+      await this.#store.catchUpForBackup();
+      if (!this.#isRequested) return;
+      const backup = new Backup(this.#store.snapshot(), this.#store.openRegisters);
+      this.#backup = backup;
+      this.#bytesLeft = this.#store.status().sizeBytes;
       let drainPromise: Promise<void> | null = null;
       while (!backup.isComplete) {
         // Read the next chunk while the client receives the previous one.

@@ -135,13 +135,14 @@ describe('a backup over gRPC', () => {
     expect(store.openSnapshotCount).toBe(0);
   });
 
-  it('contains the state at the time of the request, however slow the client is', async () => {
+  it('contains the state at the time of its read barrier, however slow the client is', async () => {
     stream.onMessage(new Uint8Array(0));
     await expect.poll(() => endReasons.length).toBe(1);
     const concatBlobs = (responses: readonly SnapshotResponse[]) => Buffer.concat(responses.map(({ blob }) => blob));
     const firstBackup = concatBlobs(received.splice(0));
     isClientSlow = true;
     stream.onMessage(new Uint8Array(0));
+    await yieldToEventLoop();
     for (let round = 0; endReasons.length < 2; round++) {
       await store.propose(put('a', `${round}`));
       await store.propose({ type: 'compact', revision: round + 2 });
@@ -149,6 +150,18 @@ describe('a backup over gRPC', () => {
       await yieldToEventLoop();
     }
     expect(concatBlobs(received).equals(firstBackup)).toBe(true);
+  });
+
+  it('takes its snapshot only after the read barrier, and none for a client that has left', async () => {
+    const barrier = Promise.withResolvers<boolean>();
+    store.catchUpForBackup = () => barrier.promise;
+    stream.onMessage(new Uint8Array(0));
+    await yieldToEventLoop();
+    expect(store.openSnapshotCount).toBe(0);
+    stream.onClose?.();
+    barrier.resolve(true);
+    await yieldToEventLoop();
+    expect([store.openSnapshotCount, received]).toEqual([0, []]);
   });
 
   it('releases its snapshot if the client reads nothing for a minute', async () => {

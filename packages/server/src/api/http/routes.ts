@@ -161,12 +161,14 @@ async function serveSnapshot(request: HttpRequest, response: HttpResponse, { sto
     store.members().flatMap(({ clientUrls, peerUrls }) => [...clientUrls, ...peerUrls]),
   );
   if (rebindingError !== null) throw rebindingError;
+  const isCurrent = await store.catchUpForBackup();
   const backup = new Backup(store.snapshot(), store.openRegisters);
   try {
     const { appliedIndex } = store.status();
     response.writeHead(200, {
       'content-type': 'application/octet-stream',
       'content-disposition': `attachment; filename="polder-${appliedIndex}.snapshot"`,
+      'polder-linearizable': String(isCurrent),
     });
     while (request.method !== 'HEAD' && !backup.isComplete && !response.destroyed) {
       if (!response.write(await backup.read())) await waitForDrain(response);
