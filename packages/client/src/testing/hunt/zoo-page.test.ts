@@ -20,7 +20,7 @@ import { LASTING_BUGS } from './lasting/bugs.ts';
 import { QUEUE_BUGS } from './queue/bugs.ts';
 
 const PAGE = 'packages/core/src/verification/protocols/zoo/README.md';
-const MEASURED_ON = '2026-12-22';
+const MEASURED_ON = '2027-01-02';
 /** The README's label for each way of catching a bug. */
 const DETECTION_LABELS = { general: 'general', directed: 'directed', seed: 'example system' };
 const allRuleIds = PITFALLS.flatMap(({ rules }) => Object.keys(rules));

@@ -9,7 +9,7 @@ import { skipDiskOperations } from '../../zoo/broken-parts.ts';
 import { defineBugs, throwingSchedule } from '../../zoo/bug.ts';
 import { generalPbft, pbftHighLatency } from '../searches.ts';
 import type { PbftSimulationOptions, PbftTypes } from '../types.ts';
-import { starvedClient, unawareMember } from './schedules.ts';
+import { forgedProof, starvedClient, unawareMember } from './schedules.ts';
 
 const PBFT_PAPER = 'Castro and Liskov, "Practical Byzantine fault tolerance" (OSDI 1999)';
 export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions, PbftTypes>(
@@ -35,6 +35,10 @@ export const PBFT_BUGS = defineBugs<PbftSimulationOptions, PbftSimulationOptions
       breaks: 'signed view changes are accepted without checking their proofs',
       source: `${PBFT_PAPER}, §4.4`,
       change: { rules: { checksProofs: () => false } },
+      directed: {
+        why: 'a forged proof must reach the next primary while only one correct member has executed the batch',
+        schedule: throwingSchedule('Agreement', forgedProof),
+      },
     },
     'b4-counts-messages': {
       breaks: 'a quorum counts votes, even if one member sent them all',

@@ -13,7 +13,7 @@ import {
   withHalfQuorum,
 } from '../../zoo/broken-parts.ts';
 import { defineRaftBugs } from './define-raft-bugs.ts';
-import { lateVotes, oldLeaderReturns, raftLeaseSchedules } from './schedules.ts';
+import { duplicatedVotes, lateVotes, oldLeaderReturns, raftLeaseSchedules } from './schedules.ts';
 
 export const ELECTION_BUGS = defineRaftBugs({
   's1-half-elects': {
@@ -90,6 +90,7 @@ export const ELECTION_BUGS = defineRaftBugs({
     breaks: 'a duplicated vote message counts as another vote',
     source: 'Raft paper §5.2: a candidate needs the votes of a majority of the servers',
     change: { replica: rewriteEvents(countDuplicateVotes) },
+    directed: { why: 'a vote must be duplicated for a candidate that has no majority', schedule: duplicatedVotes },
   },
   'r4-prevote-counts-as-vote': {
     breaks: 'a late pre-vote counts as a vote',

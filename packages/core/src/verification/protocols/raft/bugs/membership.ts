@@ -41,6 +41,10 @@ export const MEMBERSHIP_BUGS = defineRaftBugs({
     breaks: 'the leader leaves the joint configuration before it is committed',
     source: 'Raft paper §6: "once C-old,new has been committed"',
     change: { rules: { mayLeaveJoint: () => true } },
+    directed: {
+      why: 'two voters must be replaced together while they are partitioned from the others',
+      schedule: replaceVotersDuringPartition,
+    },
   },
   'r14-keeps-a-truncated-configuration': {
     breaks: 'a configuration stays in force after its entry was truncated',

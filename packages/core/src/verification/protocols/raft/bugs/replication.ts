@@ -17,7 +17,7 @@ import {
   withHalfQuorum,
 } from '../../zoo/broken-parts.ts';
 import { defineRaftBugs } from './define-raft-bugs.ts';
-import { figure8, leaderCannotReceive, rejoinAfterLongPartition } from './schedules.ts';
+import { figure8, leaderCannotReceive, powerLossBeforeOwnWrite, rejoinAfterLongPartition } from './schedules.ts';
 
 export const REPLICATION_BUGS = defineRaftBugs({
   'r1-commits-by-counting': {
@@ -52,6 +52,10 @@ export const REPLICATION_BUGS = defineRaftBugs({
     breaks: 'a member treats everything that it writes as durable at once',
     source: 'dissertation §10.2.1: a leader may count itself only once its own write is durable',
     change: assumeDurable(),
+    directed: {
+      why: 'a leader must lose power after one follower has stored an entry, and before it has itself',
+      schedule: powerLossBeforeOwnWrite,
+    },
   },
   'r5-takes-conflict-for-agreement': {
     breaks: 'a follower overlooks an entry of another term at the same index',

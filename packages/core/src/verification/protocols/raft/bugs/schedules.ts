@@ -265,6 +265,22 @@ export const powerLossAfterFailedSync: Schedule = (bugHooks, seed, recording) =>
   cluster.run(100_000);
 };
 
+/** One follower stores an entry while the leader's disk hangs. The leader loses power, and elects the other (R2). */
+export const powerLossBeforeOwnWrite: Schedule = (bugHooks, seed, recording) => {
+  const cluster = newCluster(3, bugHooks, seed, recording);
+  elect(cluster, 1, [2, 3]);
+  cluster.run(100_000);
+  restrictMessages(cluster, 1, [2]);
+  cluster.member(1).world.setDiskStall('');
+  cluster.propose(1, put('x'));
+  cluster.run(10_000);
+  cluster.crash(1);
+  cluster.member(1).world.setDiskStall(null);
+  cluster.restart(1);
+  elect(cluster, 3, [1, 2]);
+  cluster.run(100_000);
+};
+
 /** Schedules that expose bugs in read leases. */
 export const raftLeaseSchedules = leaseSchedules<RaftMessage, RaftBugHooks>({
   newCluster: (bugHooks, seed) => new SimulatedCluster({ seed, members: 3, leaseReads: true, bugHooks }),

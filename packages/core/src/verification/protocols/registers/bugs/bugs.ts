@@ -27,6 +27,7 @@ import {
   readAfterLostDisk,
   readWithOldMembership,
   retryAfterOverwrite,
+  siblingAfterLostDisk,
   tagFromTheFuture,
   weakerWriteDuringRead,
 } from './schedules.ts';
@@ -145,6 +146,10 @@ export const REGISTER_BUGS = defineBugs<Partial<RegisterRules>, Partial<Register
       breaks: 'a new data directory reuses the dots of the lost directory',
       source: 'Preguiça and others, "Dotted version vectors" (2010); Riak: actor epochs',
       change: { dotsOfIncarnation: false },
+      directed: {
+        why: 'a member must write the same key before it loses its disk, and again before it has fetched that key',
+        schedule: throwingSchedule('Registers', siblingAfterLostDisk),
+      },
     },
     'g9-dots-begin-anew': {
       extraRules: ['G13'],

@@ -300,3 +300,17 @@ export function cartUpdateInTheFuture(rules: Partial<RegisterRules>, recording?:
   cluster.run(SECOND);
   return describeMismatch('a cart before its deadline', cluster.readSiblings(1, 'cart').values.join(' '), 'milk,tea');
 }
+
+/** A member loses its disk. Before it has fetched anything, it writes a sibling of the value that it wrote before. */
+export function siblingAfterLostDisk(rules: Partial<RegisterRules>, recording?: Recording): string | null {
+  const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS }, recording);
+  cluster.runAndGetOutcome(cluster.writeSibling(1, 's/x', 'before'));
+  cluster.wipe(1);
+  cluster.shouldDrop = (from, to) => from === 1 || to === 1;
+  cluster.start(1);
+  cluster.runAndGetOutcome(cluster.writeSibling(1, 's/x', 'after'));
+  cluster.shouldDrop = () => false;
+  cluster.run(5 * SECOND);
+  const siblings = cluster.readSiblings(2, 's/x').values.toSorted().join(' and ');
+  return describeMismatch('the siblings of two concurrent writes', siblings, 'after and before');
+}
