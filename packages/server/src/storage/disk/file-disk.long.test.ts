@@ -94,6 +94,18 @@ test('a sync overwrites its range in place, and later appends still go to the en
   expect(new Map(results).get(3)).toEqual({ type: 'bytes', bytes: utf8('hello WORLD!') });
 });
 
+test('a disk that takes only a few bytes per write gets the whole identity', async () => {
+  const open: FileSystem['open'] = async (path, mode) => {
+    const file = await realFileSystem.open(path, mode);
+    const { write } = file;
+    file.write = (bytes, offset, length) => write.call(file, bytes, offset, Math.min(length, 7));
+    return file;
+  };
+  const first = await openDisk(undefined, { ...realFileSystem, open });
+  await first.close();
+  expect((await openDisk()).identity.directory).toBe(first.identity.directory);
+});
+
 test('a list operation reflects all earlier operations, and hides the lock and identity files', async () => {
   const results = await run(await openDisk(), [
     append('b', ''),

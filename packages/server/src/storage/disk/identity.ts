@@ -259,9 +259,12 @@ export async function writeIdentity(path: string, identity: Identity, fileSystem
   const file = await fileSystem.open(tempPath, 'replace');
   try {
     try {
-      const { bytesWritten } = await file.write(bytes, 0, bytes.length);
-      if (bytesWritten !== bytes.length)
-        throw new PolderError('DiskFull', `The disk is full: only a part of ${tempPath} could be written.`);
+      for (let offset = 0; offset < bytes.length; ) {
+        const { bytesWritten } = await file.write(bytes, offset, bytes.length - offset);
+        if (bytesWritten === 0)
+          throw new PolderError('DiskFull', `The disk is full: only a part of ${tempPath} could be written.`);
+        offset += bytesWritten;
+      }
       await file.datasync();
     } finally {
       await file.close();
