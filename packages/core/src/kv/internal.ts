@@ -1,3 +1,4 @@
 /** What the server's search needs from the store. These names are not public, and may change in any release. */
 export { readTransaction, writeTransaction } from './engine.ts';
 export { MemoryEngine } from './memory-engine.ts';
+export { WATCH_LIMITS } from './watch/watches.ts';

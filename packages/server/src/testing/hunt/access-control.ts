@@ -1,6 +1,8 @@
 /** The operator turns on authentication, and then checks that members refuse what a user may not do. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { connect } from '@polder/client';
 import { oracle } from './current-oracle.ts';
+import { CLIENT_PORT } from './hosts.ts';
 import { request, retry, toCredentials } from './member-requests.ts';
 
 const KEY_RANGES = { app: ['\0', '\0'], guest: ['guest/', 'guest0'] };
@@ -51,14 +53,38 @@ export async function checkAccessControl() {
       void expectRefusal(oracle.pick(['guest', null]), ...oracle.pick(FORBIDDEN));
   };
   void askForbidden();
+  const guests = [];
   for (; !oracle.isHealed; await sleep(oracle.draw(3_000))) {
     // An attempt whose outcome is unknown could still grant a role later, so each round has a user of its own.
     const name = oracle.newKey('guest');
     await administer('user/add', toCredentials(name));
     const grant = request(oracle.pick(oracle.placedHosts), '/v3/auth/user/grant', { user: name, role: 'guest' });
     if ((await grant.catch(() => null)) === null) continue;
-    await retry((via) => request(via, '/v3/kv/range', { key: btoa(name) }, name));
+    const guest = await retry((via) => logIn(via, name));
+    guests.push(guest);
+    // The services' logins and watches must survive a change of their own role.
+    await administer('role/grant', { name: 'app', perm: { permType: 'READ', key: btoa(name) } });
     await administer('user/revoke', { name, role: 'guest' });
+    await retry((via) => request(via, '/v3/kv/put', { key: btoa(name), value: btoa('secret') }));
+    for (const each of guests)
+      void each.get(name).then(
+        () => failFor(name),
+        () => {},
+      );
     await expectRefusal(name, oracle.pick(['/v3/kv/put', '/v3/kv/range']), { key: btoa(name) });
   }
+  await Promise.all(guests.map((guest) => guest.close()));
+}
+
+const failFor = (key) => oracle.fail('Access control', `a login from before its revocation has seen ${key}`);
+
+/** Returns a client that stays logged in. It watches a key that is written only after the user has lost its role. */
+async function logIn(host, name) {
+  const guest = await connect([`${host}:${CLIENT_PORT}`], { user: toCredentials(name) });
+  const { revision } = await guest.get(name).catch((error) => guest.close().then(() => Promise.reject(error)));
+  const watch = async () => {
+    for await (const _ of guest.watch(name, { from: revision + 1 })) failFor(name);
+  };
+  watch().catch(({ code }) => code === 'PermissionDenied' && polder.reached('a watch loses its permission'));
+  return guest;
 }

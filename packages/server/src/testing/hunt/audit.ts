@@ -15,7 +15,7 @@ export async function audit(acknowledged) {
   const registersByHost = [];
   for (const host of hosts) {
     await checkServes(host, hosts.length);
-    await checkStore(host, { acknowledged, notApplied: oracle.notApplied });
+    await checkStore(host, acknowledged);
     registersByHost.push(await checkRegisters(host, acknowledged));
   }
   expect(new Set(registersByHost).size === 1, `the registers differ: ${registersByHost.join(' against ')}`);
@@ -45,9 +45,9 @@ async function checkServes(host, memberCount) {
     await request(host, '/polder/registers/write', { key: `audit-${level}`, value: host, level, timeoutMs: 3_000 });
 }
 
-async function checkStore(host, outcomes) {
+async function checkStore(host, acknowledgedSoFar) {
   // Operations that end during the read must not count.
-  const { acknowledged, notApplied } = structuredClone(outcomes);
+  const acknowledged = structuredClone(acknowledgedSoFar);
   const { kvs } = await request(host, '/v3/kv/range', ALL_KEYS);
   const values = new Map(kvs.map(({ key, value = '' }) => [atob(key), atob(value)]));
   const list = JSON.parse(values.get('list') ?? '[]');
@@ -56,14 +56,10 @@ async function checkStore(host, outcomes) {
     ...acknowledged.listItems.filter((item) => !list.includes(item)),
   ];
   if (lost.length > 0) oracle.fail('No lost write', `${host} lacks ${lost.join(', ')}`);
-  const applied = [
-    ...[...notApplied.keys].filter((key) => values.has(key)),
-    ...notApplied.listItems.filter((item) => list.includes(item)),
-  ];
-  if (applied.length > 0)
-    oracle.fail('Outcomes are true', `${applied.join(', ')} failed as not applied, but ${host} has it`);
+  for (const item of list) oracle.onSeen('list', item);
   if (new Set(list).size < list.length) oracle.fail('At most once', `the list is ${list.join()}`);
   for (const [key, value] of values) {
+    oracle.onSeen(key, value.trim());
     if (key.startsWith('done/') && value !== '1') oracle.fail('At most once', `${key} was committed ${value} times`);
     expect(!key.startsWith('leased/'), `the leased key ${key} still exists`);
   }
@@ -82,6 +78,8 @@ async function checkRegisters(host, acknowledged) {
   const keys = new Set(entries.map(({ key }) => key));
   for (const key of acknowledged.registers) expect(keys.has(key), `${host} lacks the register ${key}`);
   const items = entries.flatMap(({ key, value }) => (key === 'siblings/set' ? JSON.parse(value) : []));
+  for (const { key, value } of entries) oracle.onSeen(key, value);
+  for (const item of items) oracle.onSeen('siblings/set', item);
   for (const item of acknowledged.siblings) expect(items.includes(item), `${host} lacks the sibling item ${item}`);
   const lines = entries.flatMap(({ key, value }) => (UNCOMPARED_REGISTER.test(key) ? [] : [`${key}=${value}`]));
   return lines.toSorted().join(' ');

@@ -1,6 +1,8 @@
 /** Bugs that a test injects into the simulated members, to show that the search finds them. */
 import { SelfReplacement } from '../../host/membership/self-replacement.ts';
 import { Requests } from '../../host/requests.ts';
+import { SessionSequencer } from '../../host/session.ts';
+import { Drain } from '../../registers/drain.ts';
 import { MembershipSynchronizer } from '../../registers/membership-synchronizer.ts';
 import { FileDisk } from '../../storage/disk/file-disk.ts';
 import { HashExchange } from '../../store/integrity/hash-exchange.ts';
@@ -40,6 +42,20 @@ export const BUGS = {
       const local = query.type === 'leaseGet' ? this.readLocally(query) : null;
       return local?.value.type === 'ok' ? local : read();
     });
+  },
+  'reports a resent command as not applied'() {
+    wrapMethod(SessionSequencer.prototype, 'run', (run, _, { retry }) =>
+      run().catch((error) => Promise.reject(!retry && error.cause?.outcome === 'notApplied' ? error.cause : error)),
+    );
+  },
+  'trusts its log after a failed sync'() {
+    const { submit } = FileDisk.prototype;
+    FileDisk.prototype.submit = function (token, operation) {
+      submit.call(this, token, { ...operation, rewrite: undefined });
+    };
+  },
+  'is removed before it has drained'() {
+    Drain.prototype.findChangeBlocker = () => null;
   },
   'never times out a silent peer'() {
     FailureDetector.prototype.checkForTimeout = () => false;

@@ -3,10 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { startReplicatedOnDisk } from '../../embed/state-machine/disk/replicated-on-disk.ts';
 import { startReplicated } from '../../embed/state-machine/replicated.ts';
 import { oracle } from './current-oracle.ts';
-import { installProbes, rebootAfterFailedSync } from './guarantee-probes.ts';
+import { installProbes } from './guarantee-probes.ts';
 import { PEER_PORT } from './hosts.ts';
 import { AsyncDiskList, DiskList, MemoryList } from './lists.ts';
-import { notAppliedError, serveOperations } from './operation-server.ts';
+import { notAppliedError, oneAtATime, serveOperations } from './operation-server.ts';
+import { SessionHolder } from './session-holder.ts';
 
 const LIMIT = { timeoutMs: 2_000 };
 const DISK_FAILURE = /EIO|ENOSPC|DiskFull|DiskError/;
@@ -29,7 +30,7 @@ const start = {
   asyncDisk: () => startReplicatedOnDisk({ ...options, stateMachine: () => new AsyncDiskList() }),
 }[kind];
 let member = null;
-let idleSessions = [];
+let holder = null;
 const stopController = new AbortController();
 
 function requireMember() {
@@ -37,16 +38,24 @@ function requireMember() {
   return member;
 }
 
-async function appendInSession(value) {
-  const sessions = idleSessions;
-  const openSession = () =>
-    requireMember()
-      .session(undefined, LIMIT)
-      .catch(({ code }) => Promise.reject(notAppliedError(code)));
-  const session = sessions.pop() ?? (await openSession());
-  await session.propose(value, { timeoutMs: 4_000 });
-  sessions.push(session);
+async function append(target, item, limit) {
+  oracle.onItem(item, await oracle.trackWrite('list', item, target.propose(item, limit)));
 }
+
+const appendInSession = oneAtATime(async (item) => {
+  requireMember();
+  const current = holder;
+  let isSent = false;
+  const send = (session, command, limit) => {
+    isSent = command === item;
+    return append(session, command, limit);
+  };
+  // An open command comes first.
+  while (!isSent)
+    await current
+      .step(item, LIMIT, send)
+      .catch((error) => Promise.reject(isSent ? error : notAppliedError(error.code)));
+});
 
 async function waitUntil(condition) {
   while (!condition()) await sleep(100);
@@ -87,12 +96,15 @@ if (survivor !== null) loseMajority().catch((error) => oracle.fail('Recovery', e
 serveOperations({
   read: () => requireMember().read((items) => [...items], LIMIT),
   async append({ value }) {
-    await (value % 2 === 0 ? requireMember().propose(value, LIMIT) : appendInSession(value));
+    await (value % 2 === 0 ? append(requireMember(), value, LIMIT) : appendInSession(value));
     return value;
   },
   snapshot: () => requireMember().snapshot(LIMIT),
   backup: () => requireMember().backup('/data/backup', LIMIT),
-  transfer: async () => void (await requireMember().transferLeadership(undefined, LIMIT)),
+  async transfer() {
+    const { name } = await requireMember().transferLeadership(undefined, LIMIT);
+    if (name === options.name) oracle.fail('Transfer', `${name} has handed over to itself`);
+  },
 });
 polder.exposeRole(() => ({ leads: member?.status().role === 'leader', ready: Boolean(member?.leader()) }));
 oracle.readStates[machine] = () => member?.leader() && `${member.status().appliedIndex} ${member.readLocal(String)}`;
@@ -104,15 +116,17 @@ process.on('SIGTERM', async () => {
 
 for (; !stopController.signal.aborted; await sleep(1_000)) {
   const error = await start().then(
-    (started) => (member = started).stopped,
+    (started) => {
+      member = started;
+      holder = new SessionHolder(machine, member);
+      return member.stopped;
+    },
     (failure) => failure,
   );
   member = null;
-  idleSessions = [];
   if (stopController.signal.aborted) break;
   if (error === null) continue;
   oracle.note(`${machine} has stopped: ${error.code} ${error.message}`);
   if (!DISK_FAILURE.test(`${error.code} ${error.message}`))
     oracle.fail('No stop', `m${machine}: ${error.code} ${error.stack}`);
-  rebootAfterFailedSync(machine, error);
 }

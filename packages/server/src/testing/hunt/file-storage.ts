@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { ByteReader, ByteWriter, crc32c } from '@polder/core';
 import { MemoryEngine, readTransaction, writeTransaction } from '@polder/core/kv/internal';
 import { toFatalFailure, toStoreFailure } from '../../base/system-errors.ts';
+import { rewriteInPlace } from '../../storage/disk/file-io.ts';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
 import { DAMAGED_STORE, isStoreName } from '../../storage/store-name.ts';
 
@@ -82,6 +83,8 @@ export class FileStorage {
       store.engine.restore(readTransaction(new ByteReader(body)));
       store.sizeBytes += HEADER_BYTES + body.length;
     }
+    // LMDB never shows a transaction whose sync has failed, but this file does.
+    await rewriteInPlace(path);
     await file.datasync();
     await syncDirectory(this.#directory);
   }

@@ -34,15 +34,6 @@ export function installProbes(machine) {
   probeRenewals();
 }
 
-/** After a failed sync, the page cache shows bytes that the disk lacks, so the manual asks for a reboot. */
-export function rebootAfterFailedSync(machine, error) {
-  if (!/EIO.*sync|sync.*EIO/.test(error?.message)) return;
-  // No fault, and so no reboot, happens after the healing.
-  if (oracle.isHealed) probed.guarantees.onLyingDisk(probed.id);
-  oracle.after(0, { type: 'crash', member: machine, power: true });
-  oracle.after(500_000, { type: 'restart', member: machine });
-}
-
 function probeReplicas(protocol, { codec, newReplica }, machine) {
   protocol.newDriver = (common, options) => {
     const location = { disk: oracle.simulation.member(machine).world.files, prefix: `${probed.dataDirectory}/` };
@@ -65,13 +56,20 @@ function probeReads() {
 }
 
 function probeRenewals() {
-  wrapMethod(Lessor.prototype, 'onTurn', (onTurn) => {
+  /** Only a later term may give up a revocation. */
+  const expiryTerms = new Map();
+  wrapMethod(Lessor.prototype, 'onTurn', (onTurn, _, { term }) => {
     const revocations = onTurn();
-    for (const command of revocations) queueMicrotask(() => probed.onExpiry?.(decodeKvRequest(command).id));
+    for (const { id } of revocations.map((command) => decodeKvRequest(command))) {
+      expiryTerms.set(id, term);
+      queueMicrotask(() => probed.onExpiry?.(id));
+    }
     return revocations;
   });
   wrapMethod(Lessor.prototype, 'renew', (renew, _, lease) => {
     const isRenewed = renew();
+    if (isRenewed && !oracle.isRestoring && expiryTerms.get(lease) === probed.driver.status().term)
+      oracle.fail('Lease Renewal', `lease ${lease} was renewed after its revocation had been proposed`);
     if (isRenewed) oracle.renewals.push({ lease, member: probed.id, status: probed.driver.status() });
     return isRenewed;
   });

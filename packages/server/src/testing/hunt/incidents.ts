@@ -2,6 +2,7 @@
  * Aimed faults. Each seed begins one incident, such as a lost disk, and strikes just after members log a step of their
  * recovery. Random faults rarely hit those moments.
  */
+import { NORMAL_NETWORK } from '@polder/core/simulator';
 import { HOSTS } from './hosts.ts';
 import { beginOutage, isolate } from './outages.ts';
 
@@ -17,6 +18,8 @@ const INCIDENTS = [
   ['deleteAll'],
   ['deleteRegisters'],
   ['full'],
+  ['failedSync'],
+  ['drain'],
   ['full', 'members'],
 ];
 const STEP = /replacement|claimed|voter|^started|space|damage[d ]|full|registers|^operator/;
@@ -28,11 +31,12 @@ export function chooseIncident(oracle) {
   const { config } = oracle;
   if (config.minVoters < 3) config.incident = ['members'];
   else
-    config.incident =
+    config.incident ??=
       oracle.draw(3) === 0
         ? [oracle.pick(['outage', 'outage', 'outage', 'deposals', 'deposals'])]
         : oracle.pick(INCIDENTS);
-  if (!config.incident.includes('outage')) return;
+  if (config.incident.includes('drain')) Object.assign(config, { restoresBackup: false, largeValueBytes: 0 });
+  else if (!config.incident.includes('outage')) return;
   config.recipes = config.recipes.filter((recipe) => recipe !== 'transfer' && recipe !== 'changeMembers');
   delete config.memberOptions.quotaBytes;
 }
@@ -40,6 +44,8 @@ export function chooseIncident(oracle) {
 export function beginIncident(oracle) {
   const { incident } = oracle.config;
   if (incident.includes('outage')) return oracle.after(oracle.draw(1_000_000), () => beginOutage(oracle));
+  // Only a member that keeps running can hand over its writes, so there are no strikes.
+  if (incident.includes('drain')) return beginDrain(oracle);
   if (oracle.draw(2) === 0)
     for (const host of HOSTS)
       oracle.after(0, { type: 'diskSlow', member: oracle.numberOf(host), times: oracle.drawDelayUs(100, 6) });
@@ -57,6 +63,13 @@ export function beginIncident(oracle) {
     const odds = FREQUENT_STEP.test(msg) ? 4 * oneIn : STEP.test(msg) ? oneIn : 0;
     if (odds > 0 && oracle.draw(odds) === 0 && strikeCount++ < MAX_STRIKES) strike(oracle, host, victim);
   };
+}
+
+function beginDrain(oracle) {
+  oracle.drainedHost = oracle.pick(oracle.placedHosts);
+  const weather = { ...NORMAL_NETWORK, bytesPerSecond: 100_000, narrowMember: oracle.numberOf(oracle.drainedHost) };
+  oracle.after(0, { type: 'weather', weather });
+  oracle.after(300_000 + oracle.draw(1_000_000), () => (oracle.isChangeWanted = true));
 }
 
 /** Returns the first host's number if there is no leader. */
@@ -92,6 +105,12 @@ function planDamage(oracle, kind, victim, startUs) {
       // A member has no snapshot yet when other incidents begin.
       if (!oracle.config.hasStoreOnDisk) return planDamage(oracle, 'snapshot', victim, startUs + 3_000_000);
       return oracle.after(startUs, () => oracle.damagedStores.add(victim));
+    case 'failedSync':
+      oracle.after(startUs, { type: 'diskError', member, operation: 'sync', code: 'EIO' });
+      oracle.after(startUs + 500_000, { type: 'crash', member, power: false });
+      oracle.after(startUs + 600_000, { type: 'restart', member });
+      oracle.after(startUs + 1_200_000, { type: 'crash', member, power: true });
+      return oracle.after(startUs + 1_300_000, { type: 'restart', member });
     case 'full':
       oracle.after(startUs, { type: 'diskFull', member, full: true });
       return oracle.after(startUs + 1_000_000 + oracle.draw(5_000_000), { type: 'diskFull', member, full: false });

@@ -5,12 +5,14 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
+import { oracle } from './current-oracle.ts';
 
 class List {
   items = [];
 
   apply(item) {
-    return this.items.push(item);
+    oracle.onItem(item, this.items.push(item));
+    return this.items.length;
   }
 
   view() {

@@ -6,6 +6,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { oracle } from './current-oracle.ts';
 import { probed } from './guarantee-probes.ts';
 import { REGULAR_CALLS } from './outages.ts';
+import { SessionHolder } from './session-holder.ts';
 
 const LEASE_TTL_SECONDS = 3;
 const LEASE_USE_US = 5_000_000;
@@ -14,7 +15,7 @@ const POLL_MS = 100;
 const UNKNOWN_LEASE = 1n;
 /** This lease outlasts every pause. */
 const LONG_LEASE = 2n;
-const WEIGHTS = { put: 3, read: 5, readLocally: 3, keepAlive: 5, holdLease: 1, putInSession: 3 };
+const WEIGHTS = { put: 3, read: 5, readLocally: 3, keepAlive: 5, holdLease: 1, renewLongLease: 1, putInSession: 3 };
 const CALLS = Object.entries(WEIGHTS).flatMap(([call, weight]) => Array(weight).fill(call));
 
 export class LocalClient {
@@ -42,9 +43,11 @@ export class LocalClient {
   async run() {
     void this.#keepWatching();
     void this.#askWhileDeposed();
+    void this.#keepSession();
+    void this.#writeUntilRemoved();
     void this.#checkWatchKeepsUp();
     // A renewal that arrives between the expiry and the revocation must not succeed.
-    probed.onExpiry = (lease) => this.#member.keepAlive(lease).catch(() => {});
+    probed.onExpiry = (lease) => this.#renew(lease, {}).catch((error) => oracle.onError('a late renewal', error));
     for (; this.#isCurrent && !oracle.isHealed; await sleep(oracle.draw(MAX_GAP_MS))) {
       void this.#call(REGULAR_CALLS[this.#roundCount++ % REGULAR_CALLS.length], {});
       for (let count = oracle.draw(3); count > 0; count--)
@@ -75,7 +78,10 @@ export class LocalClient {
 
   /** A leader that does not know of its successor yet is rare, and most likely to give a stale answer. */
   async #askWhileDeposed() {
-    await this.#member.propose({ type: 'leaseGrant', id: LONG_LEASE, ttlSeconds: 600 }, {}).catch(() => {});
+    await this.#member.propose({ type: 'leaseGrant', id: LONG_LEASE, ttlSeconds: 600 }, {}).then(
+      () => (oracle.isLongLeaseGranted = true),
+      () => {},
+    );
     for (; this.#isCurrent; await sleep(POLL_MS)) {
       const { role, term } = this.#host.status();
       if (role !== 'leader' || term >= probed.guarantees.position.leaderTerm) continue;
@@ -106,7 +112,8 @@ export class LocalClient {
     const result = this.#member.put(key, value, limit);
     // The caller may reuse its buffer at once.
     value.fill('x');
-    const { revision } = await oracle.trackWrite(key, result);
+    const { revision } = await oracle.trackWrite(key, key, result);
+    oracle.acknowledged.keys.add(key);
     if (isOverQuota) oracle.fail('Quota', `${this.#name} accepted a put beyond its quota`);
     oracle.onRevision(floor, revision, `a put at ${this.#name}`);
     oracle.onChange(revision, key, key);
@@ -119,12 +126,12 @@ export class LocalClient {
       ? this.#member.txn({ success: [range] }, limit)
       : this.#member.range({ prefix: 'k' }, limit));
     oracle.onRevision(floor, result.revision, `a read at ${this.#name}`);
-    for (const { modRevision, key, value } of result.kvs ?? result.responses[0].kvs)
-      oracle.onChange(modRevision, Buffer.from(key).toString(), value);
+    reportPairs(result.kvs ?? result.responses[0].kvs);
   }
 
   async readLocally(limit) {
-    const { revision } = await this.#member.range({ prefix: 'k' }, { local: true, ...limit });
+    const { revision, kvs } = await this.#member.range({ prefix: 'k' }, { local: true, ...limit });
+    reportPairs(kvs);
     // Only a member that has waited in vain for a leader may serve the state with which it started.
     if (!this.#host.catchUp.isLeaderOverdue)
       oracle.onRevision(this.#startRevision, revision, `a local read at ${this.#name}`);
@@ -133,16 +140,25 @@ export class LocalClient {
   /** All members renew one lease for a while, and then leave it to expire. */
   async keepAlive(limit) {
     if (!(oracle.nowUs < oracle.sharedLease?.untilUs)) await this.#grantSharedLease(limit);
-    const { id, key } = oracle.sharedLease;
-    const startedUs = oracle.nowUs;
+    const { id } = oracle.sharedLease;
     const leases = oracle.draw(8) === 0 ? [id, UNKNOWN_LEASE] : [id];
-    const [seconds] = await Promise.all(leases.map((lease) => this.#member.keepAlive(lease, limit)));
+    await Promise.all(leases.map((lease) => this.#renew(lease, limit)));
+  }
+
+  async #renew(lease, limit) {
+    const startedUs = oracle.nowUs;
+    const key = oracle.leasedKeys.get(lease);
+    const seconds = await this.#member.keepAlive(lease, limit);
+    if (lease === UNKNOWN_LEASE && seconds > 0) oracle.fail('Lease', 'a lease that nobody has granted was renewed');
+    if (key === undefined || oracle.isRestoring) return;
     if (seconds > 0) oracle.onLeasePromised(key, startedUs + seconds * 1_000_000);
     else oracle.onLeaseEnded(key);
   }
 
   async renewLongLease(limit) {
-    await this.#member.keepAlive(LONG_LEASE, limit);
+    const mustExist = oracle.isLongLeaseGranted && !oracle.isRestoring;
+    if ((await this.#member.keepAlive(LONG_LEASE, limit)) === 0 && mustExist)
+      oracle.fail('Lease', 'the long lease has ended');
   }
 
   async #grantSharedLease(limit) {
@@ -150,7 +166,8 @@ export class LocalClient {
     const id = BigInt(3 + oracle.draw(2 ** 30));
     oracle.onLeasePromised(key, oracle.nowUs + LEASE_TTL_SECONDS * 1_000_000);
     await this.#member.propose({ type: 'leaseGrant', id, ttlSeconds: LEASE_TTL_SECONDS }, limit);
-    await this.#member.put(key, '', { lease: id, ...limit });
+    oracle.leasedKeys.set(id, key);
+    await oracle.trackWrite(key, '', this.#member.put(key, '', { lease: id, ...limit }));
     oracle.sharedLease = { id, key, untilUs: oracle.nowUs + LEASE_USE_US };
   }
 
@@ -159,7 +176,7 @@ export class LocalClient {
     const lease = await this.#member.grantLease({ ttlSeconds: 2 }, limit);
     oracle.heldLeases.set(key, { lease, isRunning: this.#isRunning });
     try {
-      await this.#member.put(key, '', { lease, ...limit });
+      await oracle.trackWrite(key, '', this.#member.put(key, '', { lease, ...limit }));
       await sleep(oracle.draw(4_000));
     } finally {
       oracle.heldLeases.delete(key);
@@ -183,6 +200,32 @@ export class LocalClient {
     }
     if (oracle.sessionStep === step && (step === null || oracle.draw(2) === 0))
       oracle.sessionStep = { token: session.token, key: oracle.newKey('unique'), version: oracle.draw(2) };
+  }
+
+  async #keepSession() {
+    const holder = new SessionHolder(this.#name, this.#member);
+    const send = async (session, key, options) => {
+      const { revision } = await oracle.trackWrite(key, key, session.put(key, key, options));
+      oracle.acknowledged.keys.add(key);
+      oracle.onChange(revision, key, key);
+    };
+    for (; this.#isCurrent && !oracle.isHealed; await sleep(oracle.draw(2 * MAX_GAP_MS)))
+      await holder
+        .step(oracle.newKey('unique'), { timeoutMs: 500, ...(oracle.draw(3) === 0 && drawTightLimit()) }, send)
+        .catch((error) => oracle.onError(`a session at ${this.#name}`, error));
+  }
+
+  /** Writes faster than the narrow links carry, so that only this member holds the newest writes. */
+  async #writeUntilRemoved() {
+    if (!oracle.config.incident?.includes('drain')) return;
+    for (; this.#isCurrent && !oracle.isHealed; await sleep(POLL_MS)) {
+      if (oracle.drainedHost !== this.#name) continue;
+      const key = oracle.newKey('drained');
+      await this.#member.registers.write(key, ' '.repeat(30_000), { level: 'eventual' }).then(
+        () => oracle.acknowledged.registers.add(key),
+        (error) => oracle.onError('a write before a removal', error),
+      );
+    }
   }
 
   async #keepWatching() {
@@ -212,6 +255,10 @@ export class LocalClient {
       this.#awaitedRevision = expected;
     }
   }
+}
+
+function reportPairs(kvs) {
+  for (const { modRevision, key, value } of kvs) oracle.onChange(modRevision, Buffer.from(key).toString(), value);
 }
 
 /** Returns a limit that often ends a call while it is under way. */

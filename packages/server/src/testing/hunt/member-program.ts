@@ -13,9 +13,10 @@ import { restoreWithStorage } from '../../storage/restore/restore-member.ts';
 import { BUGS } from './bugs.ts';
 import { oracle } from './current-oracle.ts';
 import { FileStorage } from './file-storage.ts';
-import { installProbes, probed, rebootAfterFailedSync } from './guarantee-probes.ts';
+import { installProbes, probed } from './guarantee-probes.ts';
 import { CLIENT_PORT, FIRST_CLUSTER, HOSTS, PEER_PORT, RESTORED_CLUSTER } from './hosts.ts';
 import { LocalClient } from './local-client.ts';
+import { TINY_LIMITS } from './tiny-limits.ts';
 
 /** How long a removed member may take to notice, before the operator stops it. */
 const REMOVAL_GRACE_US = 8_000_000;
@@ -58,6 +59,8 @@ function log(line) {
   if (/^(SetAside|Admitted|SuspectLog|LogTruncated|CorruptCluster)$/.test(code)) polder.reached(code);
   if (/compacted the history auto/.test(msg)) polder.reached('automatic compaction');
   if (/reached its quota/.test(line)) polder.reached('the quota is reached');
+  // A member that replaces itself would hide this loss.
+  if (code === 'CorruptLog' && config.incident?.includes('failedSync')) oracle.fail('Logs survive', `${name}: ${line}`);
   if (/hashes differ/.test(msg) && oracle.divergedHost === null) oracle.fail('No false alarm', `${name}: ${line}`);
   if (/hashes agree/.test(msg) && oracle.divergedHost !== null)
     oracle.fail('Different data never agree', `${name}: ${line}`);
@@ -150,7 +153,6 @@ async function runPlacement(placement) {
     logTo: { write: log },
   }).catch((failure) => failure);
   oracle.note(`${name} has stopped: ${error?.code} ${error?.message}`);
-  rebootAfterFailedSync(oracle.numberOf(name), error);
   const isExpected =
     error === null || EXPECTED_STOPS.test(error.code) || (error.code === 'Removed' && placement.isLeaving);
   if (!isExpected && !stopController.signal.aborted) oracle.fail('No stop', `${name}: ${error.code} ${error.stack}`);
@@ -190,6 +192,7 @@ function diverge() {
 
 BUGS[oracle.bug]?.();
 installProbes(oracle.numberOf(name));
+for (const limit of config.tinyLimits) TINY_LIMITS[limit](environment);
 hashPasswordsCheaply();
 reportMemberIds();
 if (oracle.divergedHost === name) diverge();

@@ -8,7 +8,7 @@ export const RETRY_MS = 300;
 
 export const toCredentials = (name) => ({ name, password: `${name}'s password` });
 
-/** Resolves with the body of a successful response. Otherwise throws an error with a code. */
+/** Resolves with the body and headers of a successful response. Otherwise throws an error with a code. */
 export async function requestBytes(host, path, body, user = oracle.config.hasAuth ? 'root' : null) {
   const headers = {
     ...(body && { 'content-type': 'application/json' }),
@@ -20,7 +20,7 @@ export async function requestBytes(host, path, body, user = oracle.config.hasAut
     const response = await fetch(`http://${host}:${CLIENT_PORT}${path}`, init);
     const bytes = Buffer.from(await response.arrayBuffer());
     if (!response.ok) throw new Error(`${response.status} ${bytes.toString()}`);
-    return bytes;
+    return { bytes, headers: response.headers };
   } catch (cause) {
     throw Object.assign(new Error(`${path} at ${host}: ${cause.message}`, { cause }), { code: 'RequestFailed' });
   }
@@ -28,7 +28,7 @@ export async function requestBytes(host, path, body, user = oracle.config.hasAut
 
 /** Like `requestBytes`, but resolves with JSON or text. */
 export async function request(...args) {
-  const text = (await requestBytes(...args)).toString();
+  const text = (await requestBytes(...args)).bytes.toString();
   return text.startsWith('{') ? JSON.parse(text) : text;
 }
 

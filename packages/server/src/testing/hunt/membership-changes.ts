@@ -21,6 +21,19 @@ export function changeAtRandom() {
   ])();
 }
 
+/** Removes a healthy member, and checks that the others hold every eventual write that it has acknowledged. */
+export async function removeDrained(host) {
+  await change({ [host]: 'remove' });
+  const keys = [...oracle.acknowledged.registers].filter((key) => key.startsWith('drained/'));
+  for (const key of keys) {
+    const reads = oracle.placedHosts.map((via) =>
+      retry(() => request(via, '/polder/registers/range', { prefix: key, limit: 1 })),
+    );
+    if (!(await Promise.all(reads)).some(({ entries }) => entries[0]?.key === key))
+      oracle.fail('No lost write', `${host} was removed, but no other member has ${key}`);
+  }
+}
+
 export async function promoteLearners() {
   for (const host of hostsWithRole('learner')) await change({ [host]: 'promote' });
 }

@@ -7,23 +7,23 @@ export function notAppliedError(code) {
   return Object.assign(new Error(code), { code, outcome: 'notApplied' });
 }
 
-/** Returns an operation that refuses a call while an earlier one runs. */
+/** Returns an operation whose calls wait for each other. One that has waited too long is refused. */
 export function oneAtATime(operate) {
-  let isBusy = false;
-  return async (operation) => {
-    if (isBusy) throw notAppliedError('Busy');
-    isBusy = true;
-    try {
-      return await operate(operation);
-    } finally {
-      isBusy = false;
-    }
+  let earlier = Promise.resolve();
+  return (operation) => {
+    const deadlineUs = oracle.nowUs + 3_000_000;
+    const result = earlier.then(() =>
+      oracle.nowUs < deadlineUs ? operate(operation) : Promise.reject(notAppliedError('Busy')),
+    );
+    earlier = result.catch(() => {});
+    return result;
   };
 }
 
 async function perform(operations, operation) {
   try {
-    const value = (await operations[operation.f](operation)) ?? null;
+    const value = (await (await operations)[operation.f](operation)) ?? null;
+    oracle.operations.succeeded.push(operation.f);
     polder.reached(operation.f);
     return { completion: 'ok', value };
   } catch (error) {
@@ -32,6 +32,7 @@ async function perform(operations, operation) {
   }
 }
 
+/** If `operations` is a promise, requests wait for it. */
 export function serveOperations(operations) {
   createServer((request, response) => {
     json(request).then(

@@ -7,7 +7,7 @@ import { audit } from './audit.ts';
 import { oracle } from './current-oracle.ts';
 import { HOSTS, RESTORED_CLUSTER } from './hosts.ts';
 import { expect, RETRY_MS, request, requestBytes, retry } from './member-requests.ts';
-import { changeAtRandom, promoteLearners } from './membership-changes.ts';
+import { changeAtRandom, promoteLearners, removeDrained } from './membership-changes.ts';
 
 const BACKUP_FILE = '/tmp/backup.db';
 
@@ -20,12 +20,20 @@ async function waitUntilFormed() {
   for (const host of oracle.placedHosts)
     await retry(() => request(host, '/readyz').then(() => request(host, '/readyz/registers')));
   oracle.isFormed = true;
+  oracle.formedAtUs = oracle.nowUs;
+}
+
+/** Uses up the quota late in the run, so that the workload does useful work before. */
+async function fillQuota(quotaBytes) {
+  await sleep(Math.max(1, (oracle.faultPhaseUs - oracle.nowUs) / 1_000 - 1_000 - oracle.draw(2_000)));
+  const body = { key: btoa('filler'), value: btoa(' '.repeat(quotaBytes)) };
+  await request(oracle.pick(oracle.placedHosts), '/v3/kv/put', body).catch(({ message }) => oracle.note(message));
 }
 
 async function changeMembersOnRequest() {
   for (; !oracle.isHealed; await sleep(RETRY_MS)) {
     if (!oracle.isChangeWanted && config.minVoters > 1) continue;
-    await changeAtRandom();
+    await (oracle.drainedHost === null ? changeAtRandom() : removeDrained(oracle.drainedHost));
     oracle.isChangeWanted = false;
   }
   await promoteLearners();
@@ -36,11 +44,10 @@ async function takeBackup() {
   await sleep(oracle.draw(oracle.faultPhaseUs / 1_000));
   return retry(async (via) => {
     const acknowledged = structuredClone(oracle.acknowledged);
-    // A backup holds its member's own state, so the member must catch up first.
-    await request(via, '/v3/kv/range', { key: btoa('balance') });
-    const bytes = await requestBytes(via, '/polder/snapshot');
+    const { bytes, headers } = await requestBytes(via, '/polder/snapshot');
     writeFileSync(BACKUP_FILE, bytes);
-    // The command warns about such a backup.
+    // The command warns about such backups.
+    expect(headers.get('polder-linearizable') === 'true', 'the backup may be stale');
     expect((await readRegistersSummary(BACKUP_FILE))?.hasMajority, 'the backup lacks registers');
     return { acknowledged, bytes };
   });
@@ -67,6 +74,7 @@ if (oracle.divergedHost === null) {
   const [backup] = await Promise.all([
     config.restoresBackup ? takeBackup() : null,
     config.hasAuth ? checkAccessControl() : null,
+    config.memberOptions.quotaBytes && fillQuota(config.memberOptions.quotaBytes),
     changeMembersOnRequest(),
   ]);
   await retry(() => audit(oracle.acknowledged));

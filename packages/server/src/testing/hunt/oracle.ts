@@ -19,6 +19,12 @@ export class Oracle {
   onLog = (_name, _entry) => {};
   /** Every renewal of a lease, with the member that made it. */
   renewals = [];
+  /** What each machine's `SessionHolder` has saved. */
+  sessionJournals = {};
+  /** The kinds of the operations that the workload has begun, and of those that have succeeded. */
+  operations = { begun: [], succeeded: [] };
+  #rejectedWrites = new Set();
+  #seenWrites = new Set();
   #guarantees = new Map();
   #problem = null;
   #drawCount = 0;
@@ -69,6 +75,27 @@ export class Oracle {
     if (error.code === undefined || error.name === 'AssertionError')
       this.fail('Errors have codes', `${operation}: ${error.stack}`);
     if (REFUSAL.test(error.code)) this.fail('Valid requests are accepted', `${operation}: ${error.message}`);
+  }
+
+  /** Awaits the only call that writes this value to this key. If it is `notApplied`, nobody may ever see the value. */
+  async trackWrite(key, value, call) {
+    try {
+      return await call;
+    } catch (error) {
+      if (error.outcome === 'notApplied') this.#addWrite(this.#rejectedWrites, `${key}=${value}`);
+      throw error;
+    }
+  }
+
+  /** Called with each value that a read, a watch or the audit finds. */
+  onSeen(key, value) {
+    this.#addWrite(this.#seenWrites, `${key}=${value}`);
+  }
+
+  #addWrite(writes, write) {
+    writes.add(write);
+    if (this.#rejectedWrites.has(write) && this.#seenWrites.has(write))
+      this.fail('Outcomes are true', `${write} failed as not applied, but has appeared`);
   }
 
   /** Prints a line if `POLDER_PRINT` is set. */

@@ -26,7 +26,7 @@ const OUTAGES = {
 export function beginOutage(oracle) {
   const leader = oracle.placedHosts.find((host) => oracle.members[host].status().role === 'leader');
   const victim = oracle.pick([leader, oracle.pick(oracle.placedHosts)]);
-  const kind = oracle.pick(Object.keys(OUTAGES));
+  const kind = oracle.config.outage ?? oracle.pick(Object.keys(OUTAGES));
   const { term } = oracle.members[leader].status();
   oracle.after(0, OUTAGES[kind].toFault(oracle, oracle.numberOf(victim)));
   oracle.after(oracle.faultPhaseUs - oracle.nowUs - 200_000, () => {

@@ -29,7 +29,6 @@ import { SlowMemberOracle } from './slow-member-oracle.ts';
 import { drawFeatures, RECIPES } from './store-config.ts';
 import { StoreOracle } from './store-oracle.ts';
 
-const RARE_RECIPES = ['transfer', 'compact', 'changeMembers'];
 const LIST_CHORES = ['snapshot', 'backup', 'transfer'];
 const PROCESS_FAULTS = [
   crash(),
@@ -78,20 +77,33 @@ const cluster = await program(locate('service-program.ts'), {
   settled: () => findOracle().auditProblem,
 });
 
-function chooseStoreOperation({ draw, fresh, known }) {
-  const { config, faultPhaseUs, nowUs } = findOracle();
-  const { recipes, busyUntilUs } = config;
-  const remainingMs = Math.max(0, Math.ceil((faultPhaseUs - nowUs) / 1_000));
-  if (nowUs >= busyUntilUs && draw(3) === 0) return { f: 'idle', key: '', value: Math.min(draw(8_000), remainingMs) };
-  const recipe = recipes.length > 0 && draw(2) === 0 ? recipes[draw(recipes.length)] : null;
-  if (recipe !== null && (!RARE_RECIPES.includes(recipe) || draw(3) === 0))
-    return { f: recipe, key: '', value: fresh() };
+function chooseStoreOperation(context) {
+  const { config, faultPhaseUs, nowUs, isFormed, formedAtUs, operations } = findOracle();
+  // This operation also waits until the cluster has formed.
+  const idle = (ms) => ({
+    f: 'idle',
+    key: '',
+    value: Math.max(0, Math.min(ms, Math.ceil((faultPhaseUs - nowUs) / 1_000))),
+  });
+  if (!isFormed) return idle(0);
+  if (nowUs >= formedAtUs + config.busyForUs && context.draw(4) === 0) return idle(context.draw(4_000));
+  const operation = chooseWork(context);
+  operations.begun.push(operation.f);
+  return operation;
+}
+
+function chooseWork({ draw, fresh }) {
+  const { config, newest, operations } = findOracle();
+  if (config.recipes.length > 0 && draw(4) > 0) {
+    // Each round has every recipe once, in a random order, so that none is rare.
+    const counts = config.recipes.map((recipe) => operations.begun.filter((kind) => kind === recipe).length);
+    const due = config.recipes.filter((_, index) => counts[index] === Math.min(...counts));
+    return { f: due[draw(due.length)], key: '', value: fresh() };
+  }
   const key = ['k0', 'k1', 's0', 's1'][draw(4)];
-  const last = known(key)?.value ?? null;
   const kind = draw(5);
   if (kind < 2) return { f: 'read', key, value: null };
-  if (kind === 2 && key.startsWith('k') && last !== null)
-    return { f: 'cas', key, value: [[last].flat().at(-1), fresh()] };
+  if (kind < 4 && newest.has(key)) return { f: 'cas', key, value: [Number(newest.get(key).value), fresh()] };
   return { f: 'write', key, value: fresh() };
 }
 
@@ -120,6 +132,9 @@ function storeScenario(name, { bug, configure = () => {}, onFormed = () => {}, .
 
 const atCluster = (source, weight = source.weight) => ({ ...aimAt('cluster', source), weight });
 const toleratesDamage = ({ config }) => config.minVoters >= 3;
+/** Without a service, the workload would test nothing. */
+const areServicesUp = ({ simulation }) =>
+  simulation.ids.slice(0, SERVICE_COUNT).every((id) => simulation.member(id).alive);
 const onlyIf = (isAllowed, source) => ({
   ...source,
   plan: (context, draw) => (isAllowed(findOracle()) ? source.plan(context, draw) : []),
@@ -138,7 +153,7 @@ export function createRandomFaults(bug) {
       swarm(
         ...atMembers.map((source) => atCluster(source)),
         ...damage,
-        aimAt('members', crash({ targeted: false })),
+        onlyIf(areServicesUp, aimAt('members', crash({ targeted: false }))),
         partition(),
         network.any(),
       ),
@@ -147,8 +162,13 @@ export function createRandomFaults(bug) {
     .sometimes('a member is added', hasOccurred('a member is added'));
 }
 
-export function createAimedFaults(bug) {
-  return storeScenario('aimed-faults', { bug, configure: chooseIncident, onFormed: beginIncident, ...WITHOUT_ROUNDS })
+/** `overrides` fixes a part of each seed's configuration, such as its `incident`. */
+export function createAimedFaults(bug, overrides = {}) {
+  const configure = (oracle) => {
+    Object.assign(oracle.config, overrides);
+    chooseIncident(oracle);
+  };
+  return storeScenario('aimed-faults', { bug, configure, onFormed: beginIncident, ...WITHOUT_ROUNDS })
     .sometimes('a member sets its files aside', hasOccurred('SetAside'))
     .sometimes('a member is removed', hasOccurred('a member is removed'));
 }
@@ -287,6 +307,13 @@ const MAX_SNAPSHOT_STRIKES = 6;
 function createEmbeddedOracle(simulation) {
   const created = new Oracle(simulation, { faultPhaseUs: EMBEDDED_FAULT_PHASE_US });
   created.readStates = {};
+  const positions = new Map();
+  created.onItem = (item, position) => {
+    created.onSeen('list', item);
+    if ((positions.get(item) ?? position) !== position)
+      created.fail('At most once', `item ${item} has the positions ${positions.get(item)} and ${position}`);
+    positions.set(item, position);
+  };
   created.config = {
     kind: created.pick(['memory', 'disk', 'asyncDisk']),
     consensus: created.draw(5) === 0 ? 'paxos' : 'raft',

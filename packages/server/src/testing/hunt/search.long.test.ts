@@ -1,6 +1,7 @@
 import { seedCount } from '@polder/test-support/seeds';
 import { play, run } from '@polder/testing';
 import { expect, test } from 'vitest';
+import { findOracle } from './oracle.ts';
 import {
   aimedFaults,
   createAimedFaults,
@@ -13,11 +14,26 @@ import {
   randomFaults,
   slowLeadership,
 } from './scenarios.ts';
+import { RECIPES } from './store-config.ts';
+
+test('under random and aimed faults, members keep their promises, and the workload does useful work (RI38 RI40 RI42)', async () => {
+  const seeds = seedCount({ sample: 2, full: 20 });
+  const runs = [];
+  for (const scenario of [randomFaults, aimedFaults]) {
+    for (let seed = 1; seed <= seeds; seed++) {
+      expect((await play(scenario, seed)).violation, `seed ${seed}`).toBeNull();
+      runs.push(findOracle().operations);
+    }
+  }
+  const succeeded = runs.flatMap((each) => each.succeeded).filter((kind) => kind !== 'idle');
+  expect(succeeded.length / runs.flatMap(({ begun }) => begun).length).toBeGreaterThanOrEqual(0.6);
+  // Every kind succeeds ten times in ten seeds.
+  const isRare = (kind) => succeeded.filter((each) => each === kind).length < runs.length;
+  expect(['read', 'write', 'cas', ...RECIPES].filter(isRare)).toEqual([]);
+}, 3_600_000);
 
 /** The campaign workflow runs the full counts on many machines. */
 test.each([
-  ['random faults', randomFaults, { sample: 2, full: 20 }],
-  ['aimed faults (RI38 RI40 RI42)', aimedFaults, { sample: 2, full: 20 }],
   ['a diverged member (I6)', divergedMember, { sample: 2, full: 15 }],
   ['embedded state', embeddedState, { sample: 6, full: 40 }],
   ['lasting conditions', lastingConditions, { sample: 1, full: 15 }],
@@ -67,18 +83,32 @@ test('a seed replays identically', async () => {
   expect((await play(aimedFaults, 1)).hash).toBe((await play(aimedFaults, 1)).hash);
 });
 
-/** Each search begins at a seed with the incident that the bug needs, to save time. */
+/** Each bug gets the incident that it needs, so that a few seeds suffice. */
+const aimedAt = (incident, config) => (bug) =>
+  createAimedFaults(bug, {
+    incident,
+    founderCount: 3,
+    minVoters: 3,
+    busyForUs: 0,
+    hasAuth: false,
+    recipes: [],
+    ...config,
+  });
+
 test.each([
-  ['takes any notice for its admission', createAimedFaults, 26, 'One directory per id'],
-  ['keeps its damaged files', createAimedFaults, 26, 'No stop'],
-  ['takes a missing hash for 0', createAimedFaults, 7, 'No false alarm'],
+  ['takes any notice for its admission', aimedAt(['log']), 1, 'Liveness'],
+  ['keeps its damaged files', aimedAt(['log']), 1, 'No stop'],
+  ['takes a missing hash for 0', aimedAt(['outage'], { outage: 'on a stalled disk' }), 2, 'No false alarm'],
   ['takes silence for agreement', createDivergedMember, 1, 'Different data never agree'],
-  ['removes a voter before the new one has the registers', createAimedFaults, 49, 'Voters hold the registers'],
+  ['removes a voter before the new one has the registers', aimedAt(['members']), 1, 'Voters hold the registers'],
   ['acknowledges before its sync', createAimedFaults, 1, 'Durable Election'],
-  ['renews a lease without a quorum', createAimedFaults, 9, 'Lease Renewal'],
-  ['never times out a silent peer', createAimedFaults, 7, 'Silent peers time out'],
+  ['renews a lease without a quorum', aimedAt(['deposals']), 1, 'Lease Renewal'],
+  ['never times out a silent peer', aimedAt(['outage'], { outage: 'paused' }), 1, 'Silent peers time out'],
+  ['reports a resent command as not applied', aimedAt(['deposals']), 3, 'Outcomes are true'],
+  ['trusts its log after a failed sync', aimedAt(['failedSync']), 4, 'Logs survive'],
+  ['is removed before it has drained', aimedAt(['drain']), 1, 'No lost write'],
 ])('the search catches a member that %s', async (bug, createScenario, from, rule) => {
   const onSeed = ({ violation }) => violation === null;
-  const { violations } = await run(createScenario(bug), { from, seeds: 60, onSeed });
+  const { violations } = await run(createScenario(bug), { from, seeds: 8, onSeed });
   expect(violations).toMatchObject([{ rule }]);
 });

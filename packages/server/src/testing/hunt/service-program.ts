@@ -14,44 +14,62 @@ const LEASE_TTL_MS = 2_000;
 
 const machine = Number(process.env.MEMBER);
 const isRunning = oracle.trackProcess(machine);
-const { acknowledged, notApplied, config } = oracle;
+const { acknowledged, config } = oracle;
 const endpoints = HOSTS.map((host) => `${host}:${CLIENT_PORT}`);
 const options = { requireLeader: false, ...(config.hasAuth && { user: toCredentials('app') }) };
+const operations = Promise.withResolvers();
+serveOperations(operations.promise);
 while (config.hasAuth && !oracle.isFormed) await sleep(50);
 let store = null;
 while (store === null) store = await connect(endpoints, options).catch(() => sleep(200, null));
 
 const toNumber = ({ entry }) => (entry ? Number(entry.text) : null);
+const writeRegister = (name, value, terms, registers = store.registers) =>
+  oracle.trackWrite(name, value, registers.write(name, String(value), terms));
+
+async function readRegister(name, terms, registers = store.registers) {
+  const value = toNumber(await registers.read(name, terms));
+  oracle.onSeen(name, value);
+  return value;
+}
+
 const pickHost = (number) => oracle.placedHosts[number % oracle.placedHosts.length];
 
 /** Keys that begin with `s` are strong registers, and the others belong to the store. */
 const linearizableOperations = {
   async read({ key: name }) {
-    if (name.startsWith('s')) return toNumber(await store.registers.read(name, STRONG));
+    if (name.startsWith('s')) return readRegister(name, STRONG);
     const floor = oracle.revision;
     const result = await store.get(name, LIMIT);
     oracle.onRevision(floor, result.revision, 'get');
+    if (result.entry) oracle.onChange(result.entry.revision, name, result.entry.bytes);
     return toNumber(result);
   },
   async write({ key: name, value }) {
-    if (name.startsWith('s')) await store.registers.write(name, String(value), STRONG);
+    if (name.startsWith('s')) await writeRegister(name, value, STRONG);
     else await putChecked(name, String(value));
     return value;
   },
   async cas({ key: name, value }) {
     const [expected, next] = value.map(String);
     const floor = oracle.revision;
-    const { succeeded, revision } = await store.txn([key(name).is(expected)], [put(name, next)], [], LIMIT);
-    oracle.onRevision(floor, revision, 'txn');
-    if (!succeeded) throw notAppliedError('Mismatch');
-    oracle.onChange(revision, name, next);
+    const swap = async () => {
+      const { succeeded, revision } = await store.txn([key(name).is(expected)], [put(name, next)], [], LIMIT);
+      oracle.onRevision(floor, revision, 'txn');
+      if (succeeded) return oracle.onChange(revision, name, next);
+      // The history's checker ignores a failed operation.
+      const found = await store.get(name, { revision, ...LIMIT }).catch(() => null);
+      if (found?.entry?.text === expected) oracle.fail('Comparisons', `${name} was ${expected}, but was not swapped`);
+      throw notAppliedError('Mismatch');
+    };
+    await oracle.trackWrite(name, next, swap());
     return value;
   },
 };
 
-async function putChecked(name, text) {
+async function putChecked(name, text, terms = {}) {
   const floor = oracle.revision + 1;
-  const { revision } = await store.put(name, text, LIMIT);
+  const { revision } = await oracle.trackWrite(name, text.trim(), store.put(name, text, { ...LIMIT, ...terms }));
   oracle.onRevision(floor, revision, 'put');
   oracle.onChange(revision, name, text);
 }
@@ -59,24 +77,23 @@ async function putChecked(name, text) {
 const storeRecipes = {
   async unique({ value }) {
     const name = `unique/${value}`;
-    await oracle.trackWrite(name, putChecked(name, String(value).padEnd(value % 5 === 0 ? config.largeValueBytes : 0)));
+    await putChecked(name, String(value).padEnd(value % 5 === 0 ? config.largeValueBytes : 0));
+    acknowledged.keys.add(name);
   },
   async once({ value }) {
     const append = async (t) => t.put('list', JSON.stringify([...((await t.get('list'))?.json() ?? []), value]));
-    try {
-      await store.transact(append, { once: true, ...LIMIT });
-      acknowledged.listItems.push(value);
-    } catch (error) {
-      if (error.outcome === 'notApplied') notApplied.listItems.push(value);
-      throw error;
-    }
+    await oracle.trackWrite('list', value, store.transact(append, { once: true, ...LIMIT }));
+    acknowledged.listItems.push(value);
   },
   async lock({ value }) {
     const lock = await store.lock('lock', { ttl: LEASE_TTL_MS, timeout: 2_000 });
     oracle.onLocked(lock, isRunning);
     try {
       await sleep(value % 7 === 0 ? 1_500 : 50);
-      await store.txn([lock.held], [put('fenced', String(lock.token))], [], { timeout: 1_500 });
+      const write = store.txn([lock.held], [put('fenced', String(lock.token))], [], { timeout: 1_500 });
+      const { succeeded, revision } = await oracle.trackWrite('fenced', lock.token, write);
+      if (succeeded) oracle.onChange(revision, 'fenced', String(lock.token));
+      else if (!lock.signal.aborted) oracle.fail('Lock', `token ${lock.token} was lost without notice`);
     } finally {
       oracle.onUnlocked(lock);
       await lock.release();
@@ -86,48 +103,52 @@ const storeRecipes = {
     const name = `leased/${value}`;
     oracle.onLeasePromised(name, oracle.nowUs + 1_000 * LEASE_TTL_MS);
     const lease = await store.lease({ ttl: LEASE_TTL_MS, keepAlive: false });
-    await store.put(name, '', { lease, ...LIMIT });
+    await putChecked(name, '', { lease });
   },
   async heldLease({ value }) {
     const name = `leased/${value}`;
     const lease = await store.lease({ ttl: 3_000 });
     oracle.heldLeases.set(name, { lease, isRunning });
-    setTimeout(() => {
-      oracle.heldLeases.delete(name);
-      lease.close().catch(() => {});
-    }, 6_000);
-    await store.put(name, '', { lease, ...LIMIT });
+    setTimeout(
+      () => {
+        oracle.heldLeases.delete(name);
+        lease.close().catch(() => {});
+      },
+      value % 2 === 0 ? 3_000 : Math.max(1, (oracle.faultPhaseUs - oracle.nowUs) / 1_000),
+    );
+    await putChecked(name, '', { lease });
   },
   keyedJob: createKeyedJob(store),
   async job({ value }) {
-    await store.queue('jobs').add(value, LIMIT);
+    await oracle.trackWrite(`done/${value}`, 1, store.queue('jobs').add(value, LIMIT));
     acknowledged.jobs.add(value);
   },
 };
 
-/** A causal session of this process, which writes increasing numbers to a key of its own. */
+/** A causal session of this process, which writes numbers to a key of its own. */
 const causal = { session: store.registers.session(), key: `own/${machine}/${oracle.nowUs}`, floor: 0 };
 
 const registerRecipes = {
   webSession: createWebSession(store),
   async copies({ value }) {
-    await store.registers.write(`copies/${value}`, '', { level: value % 2 ? 'eventual' : 'causal', ...MAJORITY });
+    await writeRegister(`copies/${value}`, value, { level: value % 2 ? 'eventual' : 'causal', ...MAJORITY });
     acknowledged.registers.add(`copies/${value}`);
   },
   async eventual({ value }) {
     const name = `eventual/${value % 3}`;
+    await readRegister(name, LIMIT);
     if (value % 5 === 0) await store.registers.delete(name, LIMIT);
-    else await store.registers.write(name, String(value), { ...LIMIT, ...(value % 7 === 0 && { ttl: 1_000 }) });
+    else await writeRegister(name, value, { ...LIMIT, ...(value % 7 === 0 && { ttl: 1_000 }) });
   },
   async weak({ value }) {
-    await store.registers.write(`weak/${value % 2}`, String(value), { level: 'weak', ...LIMIT });
-    await store.registers.read(`weak/${value % 2}`, { level: 'weak', ...LIMIT });
+    await readRegister(`weak/${value % 2}`, { level: 'weak', ...LIMIT });
+    await writeRegister(`weak/${value % 2}`, value, { level: 'weak', ...LIMIT });
   },
   causal: oneAtATime(async ({ value }) => {
-    const found = toNumber(await causal.session.read(causal.key, LIMIT)) ?? 0;
-    if (found < causal.floor)
+    const found = (await readRegister(causal.key, LIMIT, causal.session)) ?? 0;
+    if (found !== causal.floor)
       oracle.fail('Read your writes', `a session wrote ${causal.floor}, and then read ${found}`);
-    await causal.session.write(causal.key, String(value), MAJORITY).catch((error) => {
+    await writeRegister(causal.key, value, MAJORITY, causal.session).catch((error) => {
       // This write may still arrive after later ones, so the session moves on to another key.
       Object.assign(causal, { key: `${causal.key}+`, floor: 0 });
       throw error;
@@ -136,19 +157,24 @@ const registerRecipes = {
   }),
   async sibling({ value }) {
     const merge = (siblings) => JSON.stringify([...new Set([...siblings.flatMap((each) => each.json()), value])]);
-    await store.registers.update('siblings/set', merge, MAJORITY);
+    await oracle.trackWrite('siblings/set', value, store.registers.update('siblings/set', merge, MAJORITY));
     acknowledged.siblings.add(value);
   },
 };
 
 const administration = {
-  idle: ({ value }) => sleep(value),
+  async idle({ value }) {
+    await sleep(value);
+    while (!oracle.isFormed && !oracle.isHealed) await sleep(50);
+  },
   async transfer({ value }) {
     await request(pickHost(value), '/polder/members', { request: { type: 'transfer', to: 0 }, timeoutMs: 3_000 });
   },
   async compact({ value }) {
-    const body = { revision: oracle.revision - 20, physical: value % 2 === 0 };
-    if (body.revision > 10) await request(pickHost(value), '/v3/kv/compaction', body);
+    const revision = Math.max(oracle.revision >> 1, oracle.revision - 20);
+    await request(pickHost(value), '/v3/kv/compaction', { revision, physical: value % 2 === 0 });
+    if (revision > 1 && (await store.get('k0', { revision: revision - 1, ...LIMIT }).catch(() => null)) !== null)
+      oracle.fail('Compaction', `revision ${revision - 1} is readable after a compaction`);
   },
   async changeMembers() {
     oracle.isChangeWanted ||= oracle.isFormed && !oracle.isHealed;
@@ -165,6 +191,7 @@ async function watchAll(from) {
     if (change.isLast) expected = change.revision + 1;
     oracle.watchPositions[machine] = expected;
     oracle.onChange(change.revision, change.key, change.type === 'put' ? change.entry.bytes : null);
+    if (config.hasSlowReaders && !oracle.isHealed && oracle.draw(16) === 0) await sleep(oracle.draw(1_000));
   }
 }
 
@@ -186,7 +213,7 @@ async function completeJob(job) {
   });
 }
 
-serveOperations({ ...linearizableOperations, ...storeRecipes, ...registerRecipes, ...administration });
+operations.resolve({ ...linearizableOperations, ...storeRecipes, ...registerRecipes, ...administration });
 if (oracle.divergedHost === null) void keepWatching();
 const WORKER = { ttl: 3_000, concurrency: 2, attempts: 1_000, retry: () => 200 };
 await Promise.all([

@@ -19,9 +19,12 @@ export class StoreOracle extends Oracle {
   /** The hosts that have lost their log. */
   lostHosts = new Set();
   isChangeWanted = false;
+  /** The healthy member that writes eventual registers while the operator removes it, if any. */
+  drainedHost = null;
   /** The member that executes one put wrongly, if any. */
   divergedHost = null;
   isFormed = false;
+  formedAtUs = null;
   isRestoring = false;
 
   /** The highest revision that any response or event has carried. */
@@ -34,7 +37,11 @@ export class StoreOracle extends Oracle {
     registers: new Set(),
     siblings: new Set(),
   };
-  notApplied = { keys: new Set(), listItems: [] };
+  /** The newest change of each key that anybody has seen. */
+  newest = new Map();
+  /** The key on each lease that the local clients share. */
+  leasedKeys = new Map();
+  isLongLeaseGranted = false;
   /** The first revision that the watch of each service and host has not delivered. */
   watchPositions = {};
   /** For each key on a lease with keep-alives: its lease and the process that holds it. */
@@ -92,18 +99,6 @@ export class StoreOracle extends Oracle {
     return `${prefix}/n${++this.#keyCount}`;
   }
 
-  /** Records the outcome of the only write to a key, for the audit. */
-  async trackWrite(key, write) {
-    try {
-      const result = await write;
-      this.acknowledged.keys.add(key);
-      return result;
-    } catch (error) {
-      if (error.outcome === 'notApplied') this.notApplied.keys.add(key);
-      throw error;
-    }
-  }
-
   onMemberId(id, directory) {
     const first = this.#idByDirectory.get(id) ?? directory;
     this.#idByDirectory.set(id, first);
@@ -140,9 +135,11 @@ export class StoreOracle extends Oracle {
       this.fail('One history', `${place} was both ${this.#changes.get(place)} and ${value}`);
     this.#changes.set(place, value);
     this.revision = Math.max(this.revision, revision);
+    if (!(this.newest.get(key)?.revision > revision)) this.newest.set(key, { revision, value });
+    this.onSeen(key, value);
     if (value === null) this.onLeaseEnded(key);
     else if (key === 'fenced') this.#onFencedWrite(revision, Number(value));
-    else if (/^(k\d|unique\/)/.test(key)) this.#onUniqueWrite(revision, `${key}=${value}`);
+    else if (/^(k\d|unique\/|leased\/)/.test(key)) this.#onUniqueWrite(revision, `${key}=${value}`);
   }
 
   #onUniqueWrite(revision, write) {
@@ -158,6 +155,7 @@ export class StoreOracle extends Oracle {
   #onFencedWrite(revision, token) {
     if (this.#fencedWrites.some((write) => write.revision < revision && write.token > token))
       this.fail('Lock', `token ${token} wrote after a later one`);
+    this.#onUniqueWrite(revision, `fenced=${token}`);
     this.#fencedWrites.push({ revision, token });
   }
 
