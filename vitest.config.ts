@@ -11,7 +11,7 @@ const setupFile = (name: string): string => fileURLToPath(new URL(`test/support/
  * finished.
  */
 const SLOWEST_FILES =
-  /\/(readme|installed|year|node-parallel|etcd-alerts|gallery|chaos\.process|clusters|lesson-pictures|lab|simulation-guide|crash|lock\.process|hunt\/search|hunt\/links)\.long\.test\.ts$/;
+  /\/(readme|installed|year|node-parallel|etcd-alerts|gallery|chaos\.process|clusters|lesson-pictures|lab|simulation-guide|crash|lock\.process|hunt\/search|hunt\/links|ordinary-use)\.long\.test\.ts$/;
 
 class SlowestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -22,6 +22,9 @@ class SlowestFirst extends BaseSequencer {
     );
   }
 }
+
+/** These tests run whole members in virtual time, so they belong to the CPU-bound phase. */
+const SERVER_SIMULATIONS = 'packages/server/src/testing/{hunt,ordinary-use}/*.long.test.ts';
 
 const alwaysExcluded = ['**/node_modules/**', '**/dist/**'];
 
@@ -117,7 +120,11 @@ export default defineConfig({
       ...bothTiers('lab', 'packages/lab/src', { pool: 'threads', ...cpuBound }),
       ...bothTiers('client', 'packages/client/src', ioBound),
       ...bothTiers('cli', 'packages/cli/src', ioBound),
-      ...bothTiers('server', 'packages/server/src', ioBound),
+      ...bothTiers('server', 'packages/server/src', ioBound, {
+        ...ioBound,
+        exclude: [...alwaysExcluded, SERVER_SIMULATIONS],
+      }),
+      project({ name: 'long:members', include: [SERVER_SIMULATIONS], testTimeout: 600_000, ...cpuBound }),
       ...bothTiers('system', '{examples,test}', ioBound, wholeSystems),
     ],
   },

@@ -4,6 +4,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { sampleCases } from '@polder/test-support/seeds';
 import { run } from '@polder/testing';
 import { describe, expect, test } from 'vitest';
 import { BUGS, createBugScenario } from './fixed-bugs/bugs.ts';
@@ -57,11 +58,14 @@ test('the score in docs/reference/gallery.md equals the number of bugs that this
 });
 
 describe.skipIf(!isInstalled)('a fixed bug (needs `npm ci --ignore-scripts` in examples/gallery)', () => {
-  test.each(Object.entries(SYMPTOMS))('%s is detected before its fix, but not after', async (name, symptom) => {
-    const search = { seeds: MAX_SEEDS, onSeed: ({ violation }: { violation: unknown }) => violation === null };
-    const [firstViolation] = (await run(await createBugScenario(name, 'before'), search)).violations;
-    expect(firstViolation?.sentence, `seed ${firstViolation?.seed}`).toMatch(symptom);
-    const seeds = Math.max(firstViolation?.seed ?? 0, MIN_SEEDS_AFTER_FIX);
-    expect((await run(await createBugScenario(name, 'after'), { seeds })).violations).toEqual([]);
-  });
+  test.each(sampleCases(Object.entries(SYMPTOMS), 3))(
+    '%s is detected before its fix, but not after',
+    async (name, symptom) => {
+      const search = { seeds: MAX_SEEDS, onSeed: ({ violation }: { violation: unknown }) => violation === null };
+      const [firstViolation] = (await run(await createBugScenario(name, 'before'), search)).violations;
+      expect(firstViolation?.sentence, `seed ${firstViolation?.seed}`).toMatch(symptom);
+      const seeds = Math.max(firstViolation?.seed ?? 0, MIN_SEEDS_AFTER_FIX);
+      expect((await run(await createBugScenario(name, 'after'), { seeds })).violations).toEqual([]);
+    },
+  );
 });

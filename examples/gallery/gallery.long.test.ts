@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { seedCount } from '@polder/test-support/seeds';
+import { isFullRun, sampleCases, seedCount } from '@polder/test-support/seeds';
 import {
   formatStory,
   narrateRun,
@@ -39,6 +39,9 @@ const FINDINGS: readonly (readonly [name: string, message: RegExp, excerptPatter
   ['elections/node-discover', /members .* and .* lead/, /becomes the leader/],
   ['../simulation/print-service', /already-expired lock/, /invokes|its result/],
 ];
+
+/** The findings that are quick to shrink. */
+const SAMPLE = /^(stores\/aedes|locks\/|elections\/node-discover|\.\.)/;
 
 const page = readFileSync(README, 'utf8');
 /** The scenario name and seed count from each row of the "Nothing found" table. The sample is a twentieth. */
@@ -78,37 +81,45 @@ function makeExcerpt(reportText: string, excerptPattern: RegExp): string[] {
 describe.skipIf(!isInstalled)('the gallery (needs `npm ci --ignore-scripts` in examples/gallery)', () => {
   let readme = readFileSync(README, 'utf8');
 
-  test.each(FINDINGS)('a search of %s finds its bug', { timeout: 900_000 }, async (name, message, excerptPattern) => {
-    const scenario = await loadScenario(name);
-    const command = `npx polder hunt --scenario ${name}.scenario.ts`;
-    const recordedSeed = Number(new RegExp(`^${command} --from (\\d+)`, 'm').exec(readme)?.[1] ?? 1);
-    // The sample skips the seeds that are known to pass.
-    const from = recordedSeed - seedCount({ sample: 0, full: recordedSeed - 1 });
-    const [firstViolation] = (
-      await run(scenario, { from, seeds: 1_000, onSeed: ({ violation }) => violation === null })
-    ).violations;
-    expect(firstViolation?.sentence, `seed ${firstViolation?.seed}`).toMatch(message);
-    const seed = firstViolation?.seed ?? 0;
-    const { trace, report } = await shrink(scenario, (await record(scenario, seed)).trace as Trace);
-    const { story } = await narrateRun(scenario, seed, trace);
-    const text = formatStory(story, { members: trace.members, widthColumns: 10_000 });
-    const block = [
-      `${command} --from ${seed} --seeds 1\n\`\`\`\n\n\`\`\``,
-      `Seed ${seed} violates the invariant "${report.violation?.rule}":`,
-      `  ${report.violation?.sentence.replace('examples/gallery/', '')}\n`,
-      ...makeExcerpt(text, excerptPattern),
-    ];
-    const existingBlock = new RegExp(`^${command}.*\n\`\`\`\n\n\`\`\`\n[^]*?^\`\`\`$`, 'm');
-    expect(readme).toMatch(existingBlock);
-    readme = readme.replace(existingBlock, () => `${block.join('\n')}\n\`\`\``);
-  });
+  test.each(FINDINGS.filter(([name]) => isFullRun || SAMPLE.test(name)))(
+    'a search of %s finds its bug',
+    { timeout: 900_000 },
+    async (name, message, excerptPattern) => {
+      const scenario = await loadScenario(name);
+      const command = `npx polder hunt --scenario ${name}.scenario.ts`;
+      const recordedSeed = Number(new RegExp(`^${command} --from (\\d+)`, 'm').exec(readme)?.[1] ?? 1);
+      // The sample skips the seeds that are known to pass.
+      const from = recordedSeed - seedCount({ sample: 0, full: recordedSeed - 1 });
+      const [firstViolation] = (
+        await run(scenario, { from, seeds: 1_000, onSeed: ({ violation }) => violation === null })
+      ).violations;
+      expect(firstViolation?.sentence, `seed ${firstViolation?.seed}`).toMatch(message);
+      const seed = firstViolation?.seed ?? 0;
+      const { trace, report } = await shrink(scenario, (await record(scenario, seed)).trace as Trace);
+      const { story } = await narrateRun(scenario, seed, trace);
+      const text = formatStory(story, { members: trace.members, widthColumns: 10_000 });
+      const block = [
+        `${command} --from ${seed} --seeds 1\n\`\`\`\n\n\`\`\``,
+        `Seed ${seed} violates the invariant "${report.violation?.rule}":`,
+        `  ${report.violation?.sentence.replace('examples/gallery/', '')}\n`,
+        ...makeExcerpt(text, excerptPattern),
+      ];
+      const existingBlock = new RegExp(`^${command}.*\n\`\`\`\n\n\`\`\`\n[^]*?^\`\`\`$`, 'm');
+      expect(readme).toMatch(existingBlock);
+      readme = readme.replace(existingBlock, () => `${block.join('\n')}\n\`\`\``);
+    },
+  );
 
   test('the README shows the current seeds and failure reports', () => expect(readme).toMatchFileSnapshot(README));
 
   test('the README lists the packages in which no bug was found', () => expect(PASSING_SCENARIOS).not.toEqual([]));
 
-  test.each(PASSING_SCENARIOS)('%s violates no invariant in %i seeds', { timeout: 900_000 }, async (name, seeds) => {
-    const report = await run(await loadScenario(name), { seeds });
-    expect(report.violations).toEqual([]);
-  });
+  test.each(sampleCases(PASSING_SCENARIOS, 3))(
+    '%s violates no invariant in %i seeds',
+    { timeout: 900_000 },
+    async (name, seeds) => {
+      const report = await run(await loadScenario(name), { seeds });
+      expect(report.violations).toEqual([]);
+    },
+  );
 });

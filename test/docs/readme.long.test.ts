@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { isFullRun } from '@polder/test-support/seeds';
 import { readRepoFile, root } from '@polder/test-support/tree';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { pack } from '../../scripts/pack.ts';
@@ -73,6 +74,10 @@ describe.runIf(canIsolateNetwork)('the README', () => {
     ...readSteps('docs/start/first-cluster.md'),
   ];
   const gitInstallIndex = steps.findIndex((step) => 'command' in step && step.command.includes('git+'));
+  // The first installation runs every step. The others start a cluster, and run the samples that import the packages.
+  const stepsAfterInstall = steps
+    .slice(gitInstallIndex + 1)
+    .filter((step) => isFullRun || 'file' in step || /^(node |npx polder up )/.test(step.command));
   let scratchDir: string;
   let terminal: Terminal;
 
@@ -124,13 +129,13 @@ describe.runIf(canIsolateNetwork)('the README', () => {
     expect(gitInstallIndex).toBeGreaterThan(0);
     terminal.directory = join(scratchDir, 'elsewhere', 'project');
     mkdirSync(terminal.directory, { recursive: true });
-    await runSteps([{ command: 'npm init -y' }, ...steps.slice(gitInstallIndex)]);
+    await runSteps([{ command: 'npm init -y' }, steps[gitInstallIndex], ...stepsAfterInstall]);
   });
 
   test('works in a project that installs the tarballs that npm would serve', { timeout: TIMEOUT_MS }, async () => {
     terminal.directory = join(scratchDir, 'packed');
     const tarballs = pack(join(terminal.directory, 'tarballs'), null);
     const installation = [{ command: 'npm init -y' }, { command: `npm install ${tarballs.join(' ')}` }];
-    await runSteps([...installation, ...steps.slice(gitInstallIndex + 1)]);
+    await runSteps([...installation, ...stepsAfterInstall]);
   });
 });

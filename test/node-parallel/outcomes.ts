@@ -1,10 +1,12 @@
 /** Runs Node's tests in child processes, each in a network namespace with only a loopback interface. */
+
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { isFullRun } from '@polder/test-support/seeds';
 import { COMMON_HELPERS, selectTests } from './test-selection.ts';
 
 const UNSHARE_ARGS = ['--user', '--map-root-user', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
@@ -40,8 +42,7 @@ export async function prepareBaseline(folder: string): Promise<string[]> {
   const selectedTests = selectTests(folder);
   const recorded: Baseline | null = existsSync(BASELINE_FILE) ? JSON.parse(readFileSync(BASELINE_FILE, 'utf8')) : null;
   const isCurrent = recorded?.nodeVersion === process.version && recorded.testCount === selectedTests.length;
-  const baseline =
-    isCurrent && process.env['POLDER_FULL_SEEDS'] !== '1' ? recorded : await measureBaseline(folder, selectedTests);
+  const baseline = isCurrent && !isFullRun ? recorded : await measureBaseline(folder, selectedTests);
   if (recorded === null) writeFileSync(BASELINE_FILE, `${JSON.stringify(baseline, null, 2)}\n`);
   return selectedTests.filter((name) => !baseline.failing.includes(name));
 }

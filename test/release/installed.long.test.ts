@@ -2,14 +2,18 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { sampleCases } from '@polder/test-support/seeds';
 import { root } from '@polder/test-support/tree';
 import { expect, type TestContext, test } from 'vitest';
 import { EXIT_NO_REGISTRY } from './install.mjs';
 
-/** npm provides other Node versions only for Linux. Elsewhere, only the current Node (`this`) is tested. */
+/**
+ * npm provides other Node versions only for Linux. Elsewhere, only the current Node (`this`) is tested.
+ * The sample has the oldest version, because the README's test installs the tarballs under the current one.
+ */
 const nodePackages =
   process.platform === 'linux'
-    ? ['22.23.3', '24.21.0', '26.10.0'].map((version) => `node-linux-${process.arch}@${version}`)
+    ? sampleCases(['22.23.3', '24.21.0', '26.10.0'], 1).map((version) => `node-linux-${process.arch}@${version}`)
     : ['this'];
 
 /** The output of the first script that could not reach the npm registry. Once it is set, later tests are skipped. */

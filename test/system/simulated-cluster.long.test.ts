@@ -6,6 +6,7 @@ import { runInNewContext } from 'node:vm';
 import { formatStory } from '@polder/core/simulator';
 import { simulatedCluster } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { sampleCases } from '@polder/test-support/seeds';
 import { root } from '@polder/test-support/tree';
 import {
   aimAt,
@@ -63,10 +64,15 @@ const listVictims = ({ faultTimes }, type: string): number[] => [
   ...new Set<number>(faultTimes.flatMap(({ fault }) => (fault.type === type ? [fault.member] : []))),
 ];
 
-test.each([
-  ['raft', 1],
-  ['paxos', 2],
-])('under %s, damage hits one of three members, which need no operator (seed %i)', async (consensus, seed) => {
+test.each(
+  sampleCases(
+    [
+      ['raft', 1],
+      ['paxos', 2],
+    ],
+    1,
+  ),
+)('under %s, damage hits one of three members, which need no operator (seed %i)', async (consensus, seed) => {
   const sources = [disk.lost(), disk.lost(), blackout()].map((source) => aimAt('polder', source));
   const withFaults = (await createScenario({ consensus })).faults(...sources);
   const report = await play(withFaults, seed);

@@ -5,7 +5,7 @@
 import { cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { check, crash, directWorkload, StoryRecorder, scenario, seconds } from '@polder/core/simulation';
-import { seedCount } from '@polder/test-support/seeds';
+import { sampleCases, seedCount } from '@polder/test-support/seeds';
 import { root } from '@polder/test-support/tree';
 import { play, program, run } from '@polder/testing';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -30,14 +30,19 @@ const BUGS: readonly Bug[] = [
   ['an endless retry', 'shipping', 'await announce(', /gets 409 `known parcel`.* The same \d+ more times/],
 ];
 
-test.each(BUGS)('the failure report for %s cites the faulty source line', (...bug) => expectBugReported(bug));
+test.each(sampleCases(BUGS, 2))('the failure report for %s cites the faulty source line', (...bug) =>
+  expectBugReported(bug),
+);
 
-test.each(BUGS)('recording the failure report for %s does not change the run', async (_name, service) => {
-  const serviceScenario = await loadScenario(service);
-  expect(await play(serviceScenario, 2, { onBegin: (startedRun) => new StoryRecorder(startedRun) })).toEqual(
-    await play(serviceScenario, 2),
-  );
-});
+test.each(sampleCases(BUGS, 2))(
+  'recording the failure report for %s does not change the run',
+  async (_name, service) => {
+    const serviceScenario = await loadScenario(service);
+    expect(await play(serviceScenario, 2, { onBegin: (startedRun) => new StoryRecorder(startedRun) })).toEqual(
+      await play(serviceScenario, 2),
+    );
+  },
+);
 
 test('a failure report quotes a multi-line call in full', async () => {
   expect(await findFirstFailureReport(await loadScenario('checkout'), 1)).toMatch(

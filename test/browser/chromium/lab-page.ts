@@ -86,15 +86,15 @@ export async function expectAccessible(page: Page): Promise<void> {
   expect(problems).toEqual([]);
 }
 
-/** The sample has each color scheme and each size once. */
+/** The sample has the layout that differs most from that of the other tests. */
 export const LAYOUTS = (
   [
-    { colorScheme: 'light', viewport: DESKTOP },
     { colorScheme: 'dark', viewport: PHONE },
+    { colorScheme: 'light', viewport: DESKTOP },
     { colorScheme: 'dark', viewport: DESKTOP },
     { colorScheme: 'light', viewport: PHONE },
   ] as const
-).slice(0, seedCount({ sample: 2, full: 4 }));
+).slice(0, seedCount({ sample: 1, full: 4 }));
 
 /** Checks the accessibility of the page's current state in both color schemes, at desktop and phone sizes. */
 export async function expectAccessibleInAllLayouts(page: Page): Promise<void> {

@@ -1,4 +1,6 @@
 /** Tests the link at the end of each lesson, and the phone layout at the end of a step. */
+
+import { sampleCases } from '@polder/test-support/seeds';
 import { describe, expect, test } from 'vitest';
 import { DESKTOP, expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
 
@@ -37,7 +39,7 @@ describe.skipIf(lacksChromium)('the end of a lesson', () => {
     await page.close();
   });
 
-  test.each(Object.entries(LINKED_VIEW_TEXTS))(
+  test.each(sampleCases(Object.entries(LINKED_VIEW_TEXTS), 3))(
     '"%s" links to a view on the same topic',
     async (lesson, expectedText) => {
       const page = await lab.open(`#lessons/${lesson}/99`);
@@ -78,7 +80,7 @@ describe.skipIf(lacksChromium)('the end of a step, on a phone', () => {
   })()`;
 
   // One step for each kind of picture.
-  test.each(['breaker/2', 'chaos/2', 'retries/2', 'causality/3', 'levels/3', 'reads/3', 'quorums/1'])(
+  test.each(sampleCases(['breaker/2', 'chaos/2', 'retries/2', 'causality/3', 'levels/3', 'reads/3', 'quorums/1'], 2))(
     '%s keeps its picture in the viewport, and so does the next step',
     async (step) => {
       const options = { viewport: PHONE, isMobile: true, hasTouch: true, reducedMotion: 'reduce' } as const;

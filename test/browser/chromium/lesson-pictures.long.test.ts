@@ -2,6 +2,8 @@
  * Plays lessons from start to finish: the PBFT lesson, and those that have custom illustrations. Uses the page served
  * by `polder lab`.
  */
+
+import { sampleCases } from '@polder/test-support/seeds';
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
 import { expectAccessibleInAllLayouts, lacksChromium, serveLab } from './lab-page.ts';
@@ -44,23 +46,28 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     await page.close();
   });
 
-  test.each([
-    [
-      'clocks',
+  test.each(
+    sampleCases(
       [
-        '“Yes”',
-        '3, one more than the message',
-        '1, because C has heard of nothing',
-        'Nothing',
-        'Neither knew of the other',
+        [
+          'clocks',
+          [
+            '“Yes”',
+            '3, one more than the message',
+            '1, because C has heard of nothing',
+            'Nothing',
+            'Neither knew of the other',
+          ],
+        ],
+        ['levels', ['1, the old value', 'No answer', '3, after a short wait', 'Strong', '3']],
+        ['retries', ['After some seconds', 'Never', 'Yes, after some seconds', 'Less']],
+        ['causality', ['Yes', 'B gets the customer', 'Still the order', 'No, the order never heard of it']],
+        ['breaker', ['They fail at once', 'One', 'They are still refused', 'It closes, and all calls pass']],
+        ['chaos', ['None', 'Some', 'It fails at the same moment', 'It passes', 'No']],
       ],
-    ],
-    ['levels', ['1, the old value', 'No answer', '3, after a short wait', 'Strong', '3']],
-    ['retries', ['After some seconds', 'Never', 'Yes, after some seconds', 'Less']],
-    ['causality', ['Yes', 'B gets the customer', 'Still the order', 'No, the order never heard of it']],
-    ['breaker', ['They fail at once', 'One', 'They are still refused', 'It closes, and all calls pass']],
-    ['chaos', ['None', 'Some', 'It fails at the same moment', 'It passes', 'No']],
-  ])('the lesson "%s" can be played to the end', async (lesson, answers) => {
+      2,
+    ),
+  )('the lesson "%s" can be played to the end', async (lesson, answers) => {
     const page = await open(`#lessons/${lesson}`);
     expect(await collectCorrectAnswers(page)).toEqual(answers);
     await page.locator('.act.main').click();
@@ -151,14 +158,16 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     await page.close();
   });
 
-  test.each(['pbft/2', 'clocks/5', 'levels/3', 'retries/2', 'causality/4', 'backoff/3', 'bulkheads/3', 'chaos/2'])(
-    '%s is accessible in light and dark mode, on a desktop and on a phone',
-    async (step) => {
-      const page = await open(`#lessons/${step}`, { reducedMotion: 'reduce' });
-      await page.locator('.option').first().click();
-      await page.locator('.option.right').waitFor();
-      await expectAccessibleInAllLayouts(page);
-      await page.close();
-    },
-  );
+  test.each(
+    sampleCases(
+      ['pbft/2', 'clocks/5', 'levels/3', 'retries/2', 'causality/4', 'backoff/3', 'bulkheads/3', 'chaos/2'],
+      2,
+    ),
+  )('%s is accessible in light and dark mode, on a desktop and on a phone', async (step) => {
+    const page = await open(`#lessons/${step}`, { reducedMotion: 'reduce' });
+    await page.locator('.option').first().click();
+    await page.locator('.option.right').waitFor();
+    await expectAccessibleInAllLayouts(page);
+    await page.close();
+  });
 });

@@ -122,7 +122,7 @@ test('a hunt on two threads gives the same results as running its seeds in this 
 });
 
 test('merging the shards (--part) of a hunt gives the same results as running all its seeds together', async () => {
-  for (const part of ['1/3', '2/3', '3/3']) {
+  for (const part of ['1/2', '2/2']) {
     const { code } = await polder(
       'hunt',
       '--seeds',

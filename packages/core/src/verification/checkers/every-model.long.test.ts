@@ -1,3 +1,4 @@
+import { seedCount } from '@polder/test-support/seeds';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
@@ -28,7 +29,7 @@ import { KeySearch, type KeySearchResult, type SearchOptions } from './lineariza
  * POLDER_CAMPAIGN=100000 npx vitest run --testTimeout 3600000 checkers/every-model.long.test.ts
  */
 const CAMPAIGN_RUNS = Number(process.env['POLDER_CAMPAIGN'] ?? 0);
-const RANDOM_RUNS = CAMPAIGN_RUNS || 1000;
+const RANDOM_RUNS = CAMPAIGN_RUNS || seedCount({ sample: 300, full: 1000 });
 const SIMULATED_CLIENT_RUNS = CAMPAIGN_RUNS === 0 ? 40 : Math.ceil(CAMPAIGN_RUNS / 20);
 
 interface VerdictCounts {

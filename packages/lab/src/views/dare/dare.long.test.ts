@@ -3,7 +3,7 @@
  * write. The *main button* offers the suggested next move. Another button injects a bug that makes a loss possible.
  */
 import { randomAt, scaleRandom } from '@polder/core';
-import { seedCount } from '@polder/test-support/seeds';
+import { sampleCases, seedCount } from '@polder/test-support/seeds';
 import { describe, expect, test } from 'vitest';
 import { createTestRun } from '../../engine/session.test-support.ts';
 import { toPlainText } from '../../ring/names.tsx';
@@ -177,7 +177,7 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
   const faultButtons = ({ moves }: DareSession) =>
     moves().filter(({ extraClasses, shortcut }) => extraClasses !== 'idle' && shortcut !== 'B');
 
-  test.each([0, 400_000])('after every sequence of up to three buttons, %i µs apart', async (gapUs) => {
+  test.each(sampleCases([0, 400_000], 1))('after every sequence of up to three buttons, %i µs apart', async (gapUs) => {
     const sequences: number[][] = [[]];
     for (const sequence of sequences) {
       const session = await openDare(DARE_SETUP.seed, hasBug);

@@ -1,5 +1,5 @@
 /** Finds a failing run for each injected bug, as the Zoo view does, and checks the view's captions and pictures. */
-import { seedCount } from '@polder/test-support/seeds';
+import { isFullRun } from '@polder/test-support/seeds';
 import { describe, expect, test } from 'vitest';
 import { toPlainText } from '../../ring/names.tsx';
 import type { Recording } from '../../run/recording.ts';
@@ -41,7 +41,10 @@ function expectClientReportsLoss({ seed, recording, steps, drawnSceneAt, lastSte
   );
 }
 
-describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
+/** The sample has a bug of each protocol whose failing run is quick to find and to shrink. */
+const SAMPLE = /^(r2-forgets-its-vote|s1-half-commits|r9-any-member-answers-reads|g1-|s4-|m1-|b9-)/;
+
+describe.each(ZOO_BUGS.filter(({ id }) => isFullRun || SAMPLE.test(id)))('$id', ({ id, guarantee, protocol }) => {
   let cachedRun: Promise<FailingRun> | null = null;
   const getFirstFailingRun = (): Promise<FailingRun> => (cachedRun ??= findFailingRun(id));
 
@@ -84,6 +87,6 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
   test('its first failing runs end with a read that misses an acknowledged write', async () => {
     const run = await getFirstFailingRun();
     expectClientReportsLoss(run);
-    if (seedCount({ sample: 1, full: 2 }) > 1) expectClientReportsLoss(await findFailingRun(id, run.seed));
+    if (isFullRun) expectClientReportsLoss(await findFailingRun(id, run.seed));
   });
 });

@@ -1,3 +1,4 @@
+import { sampleCases } from '@polder/test-support/seeds';
 import { describe, expect, it } from 'vitest';
 import { BUGS } from '../catalog.ts';
 import { detect } from './bug.ts';
@@ -48,27 +49,29 @@ describe('the zoo of injected bugs', () => {
   );
 
   it.each(BUGS.filter(({ caughtBy }) => caughtBy.type === 'directed'))(
-    '$id is caught by its hand-written schedule (R1, R3, R4, R11, R12, R17, R18, M2, M4, M6, M7, M8, M9)',
+    '$id is caught by its hand-written schedule (R1, R3, R4, R11, R12, R17, R18, M2, M4, M6, M7, M8, M9, G3)',
     (bug) => {
       expect(detect(bug, { from: RARE_BUG_FIRST_SEEDS.get(bug.id) ?? 1, seeds: 40 })).toMatchObject({ caught: true });
     },
   );
 
-  it.each(BUGS.filter(({ reproduction }) => reproduction?.type === 'schedule'))(
-    'replaying $id for its failure report ends in the same violation',
-    (bug) => {
-      const { seed, violation } = detect(bug, { from: RARE_BUG_FIRST_SEEDS.get(bug.id) ?? 1, seeds: 40 });
-      const reportEvents = bug.reproduction?.type === 'schedule' ? bug.reproduction.describeSeed(seed) : [];
-      expect(reportEvents.at(-1)?.event).toEqual({
-        type: 'violation',
-        rule: violation?.rule,
-        sentence: violation?.sentence,
-      });
-      expect(reportEvents.map(({ event }) => event.type)).toContain('changed');
-      const times = reportEvents.map(({ atUs }) => atUs);
-      expect(times).toEqual(times.toSorted((a, b) => a - b));
-    },
-  );
+  it.each(
+    sampleCases(
+      BUGS.filter(({ reproduction }) => reproduction?.type === 'schedule'),
+      12,
+    ),
+  )('replaying $id for its failure report ends in the same violation', (bug) => {
+    const { seed, violation } = detect(bug, { from: RARE_BUG_FIRST_SEEDS.get(bug.id) ?? 1, seeds: 40 });
+    const reportEvents = bug.reproduction?.type === 'schedule' ? bug.reproduction.describeSeed(seed) : [];
+    expect(reportEvents.at(-1)?.event).toEqual({
+      type: 'violation',
+      rule: violation?.rule,
+      sentence: violation?.sentence,
+    });
+    expect(reportEvents.map(({ event }) => event.type)).toContain('changed');
+    const times = reportEvents.map(({ atUs }) => atUs);
+    expect(times).toEqual(times.toSorted((a, b) => a - b));
+  });
 
   it('can reproduce every bug', () => {
     expect(BUGS.filter(({ reproduction }) => reproduction === undefined)).toEqual([]);

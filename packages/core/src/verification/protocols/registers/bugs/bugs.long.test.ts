@@ -40,13 +40,7 @@ describe('injected bugs in the registers', () => {
     },
   );
 
-  it.each(REGISTER_BUGS.filter(({ caughtBy }) => caughtBy.type === 'directed'))(
-    '$id is caught by its hand-written schedule (G3, G4, G5, G6, G9, G10, G11, G13, G14, G16, G17)',
-    (bug) => {
-      expect(detect(bug, { seeds: 20 })).toMatchObject({ caught: true });
-    },
-  );
-
+  // The tests in ../../zoo check the converse: each schedule fails when its bug is injected.
   it('the hand-written schedules pass without an injected bug (G4, G5, G6, G9, G10, G11, G13, G14, G16, G17)', () => {
     const schedules = [
       auditOfExpiredValue,
