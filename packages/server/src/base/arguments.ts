@@ -4,6 +4,7 @@
  * timeout.
  */
 import { argumentChecks, type FieldValidators, type Validator } from '@polder/core';
+import { toMs } from './duration.ts';
 import { OperationError } from './errors.ts';
 import { isWellFormed } from './unicode.ts';
 
@@ -40,10 +41,14 @@ export const MICROSECONDS = createValidator(
   (value) => isNumber(value) && Number(value) >= 0,
   'a number of microseconds',
 );
+export const DURATION = createValidator(
+  (value) => toMs(value as string) >= 0,
+  "milliseconds, or a duration such as '5s'",
+);
 export const SIGNAL = createValidator(isSignal, 'an AbortSignal, such as the `signal` of an AbortController');
 
 /** Options shared by all blocking operations. */
-export const WAIT_OPTIONS = { signal: SIGNAL, timeoutMs: MILLISECONDS };
+export const WAIT_OPTIONS = { signal: SIGNAL, timeout: DURATION, timeoutMs: MILLISECONDS };
 
 export const PROPOSAL_FIELDS = { ...WAIT_OPTIONS, forward: BOOLEAN };
 

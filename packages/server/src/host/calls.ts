@@ -13,6 +13,8 @@ export interface CallOptions {
    * timeout in the member's `timing` option also applies.
    */
   readonly timeoutMs?: number;
+  /** The same limit as `timeoutMs`, in milliseconds or as a duration such as `'5s'`. */
+  readonly timeout?: number | string;
 }
 
 export interface ProposeOptions extends CallOptions {

@@ -1,4 +1,5 @@
 import { BOOLEAN, checkArgument, fields, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
+import { withTimeoutMs } from '../base/duration.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { readRenamedOption } from '../base/option-aliases.ts';
 import type { CallOptions } from './calls.ts';
@@ -61,6 +62,7 @@ export abstract class HostedMember implements AsyncDisposable {
   async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {
     if (to !== undefined) checkArgument(WELL_FORMED_STRING, to, 'to');
     checkArgument(CALL_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     return this.#host.requests.transferLeadership(to, options);
   }
 

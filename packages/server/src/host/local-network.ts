@@ -1,9 +1,9 @@
 /** Connects members in one process without sockets, for tests and experiments. */
 import { generateKeyPairSync } from 'node:crypto';
 import { PolderError } from '@polder/core';
-import { checkArgument, createValidator, fields, listOf, WELL_FORMED_STRING } from '../base/arguments.ts';
+import { checkArgument, createValidator, DURATION, fields, listOf, WELL_FORMED_STRING } from '../base/arguments.ts';
 import { SYSTEM_CLOCK } from '../base/clock.ts';
-import { DURATION, toMs } from '../base/duration.ts';
+import { toMs } from '../base/duration.ts';
 import { invalidTargetError } from '../base/errors.ts';
 import type { Hello } from '../transport/handshake.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';

@@ -1,6 +1,7 @@
 import { PolderError } from '@polder/core';
 import { checkArgument, fields, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
 import { type Clock } from '../base/clock.ts';
+import { withTimeoutMs } from '../base/duration.ts';
 import { abortError, NotLeaderError, OperationError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { withDeadline } from '../base/waiting.ts';
@@ -136,6 +137,7 @@ export class MembershipClient {
 
   async #perform(request: MembershipRequest, options: CallOptions = {}): Promise<number> {
     checkArgument(OPTIONS_VALIDATOR, options, 'options');
+    options = withTimeoutMs(options);
     const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
     try {
       return await withDeadline(this.#host.options.clock, { signal, timeoutMs }, (deadline) =>

@@ -6,6 +6,7 @@
 import { PolderError } from '@polder/core';
 import { BOOLEAN, checkArgument, createValidator, fields, type Validator, WAIT_OPTIONS } from '../base/arguments.ts';
 import { SYSTEM_CLOCK } from '../base/clock.ts';
+import { withTimeoutMs } from '../base/duration.ts';
 import { abortError, OperationError, timeoutError } from '../base/errors.ts';
 import { raceDeadline, sleep } from '../base/waiting.ts';
 import type { CallOptions } from './calls.ts';
@@ -101,6 +102,7 @@ export class SessionSequencer {
   /** Runs an operation, with retries. All attempts that can execute it have the same sequence number. */
   async run<Value>(operation: Operation<Value>, options: SessionOptions = {}): Promise<Value> {
     checkArgument(validateSessionOptions, options, 'options');
+    options = withTimeoutMs(options);
     // The previous holder may have sent this operation, so even an early abort must go through `#runNext`.
     const isResent = this.#resumedFrom !== null && this.#unfinishedCount === 0;
     if (this.#isEnded) {
@@ -236,6 +238,7 @@ export async function retryUntilSettled<Value>(
   isRetry = false,
 ): Promise<Value> {
   checkArgument(validateCallOptions, options, 'options');
+  options = withTimeoutMs(options);
   const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
   const deadlineMs = SYSTEM_CLOCK.nowMs() + timeoutMs;
   for (let isOutcomeUnknown = isRetry; ; ) {

@@ -25,7 +25,7 @@ import {
   WELL_FORMED_STRING,
 } from '../base/arguments.ts';
 import { deepClone, isUint8Array } from '../base/deep-clone.ts';
-import { toMs } from '../base/duration.ts';
+import { toMs, withTimeoutMs } from '../base/duration.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { invalidRequest, NOT_OPEN_REASON, RegisterError } from './error.ts';
 import type { RegistersService } from './registers-service.ts';
@@ -37,6 +37,8 @@ export type WeakerLevel = Exclude<Level, 'strong'>;
 interface RequestOptions {
   /** The request's time limit. A timeout error says whether a write may have been applied. Default: 5,000. */
   readonly timeoutMs?: number;
+  /** The same limit as `timeoutMs`, in milliseconds or as a duration such as `'5s'`. */
+  readonly timeout?: number | string;
   /** Cancels the request. A write that was already sent may still take effect; its outcome is then unknown. */
   readonly signal?: AbortSignal;
   /** Fails the request early if it cannot begin within this time, for example with `BehindToken`. Default: `timeoutMs`. */
@@ -185,6 +187,7 @@ export class RegistersClient {
   async read(key: string, options: RegisterReadOptions = {}): Promise<RegisterReadResult> {
     checkArgument(WELL_FORMED_STRING, key, 'key');
     checkArgument(READ_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     const response = await this.#send({ type: 'read', key, ...parseRequestOptions(options) }, options.signal);
     assert(response.type === 'read', 'a read request gets a read response');
     const { type: _, tag, ...rest } = response;
@@ -195,6 +198,7 @@ export class RegistersClient {
   async siblings(key: string, options: SiblingReadOptions = {}): Promise<RegisterSiblings> {
     checkArgument(WELL_FORMED_STRING, key, 'key');
     checkArgument(READ_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     const requestOptions = parseSiblingOptions(options, options.level);
     const response = await this.#send({ type: 'readSiblings', key, ...requestOptions }, options.signal);
     assert(response.type === 'siblings', 'a siblings request gets a siblings response');
@@ -230,6 +234,7 @@ export class RegistersClient {
   async range(prefix: string, options: RegisterRangeOptions = {}): Promise<RegisterRange> {
     checkArgument(WELL_FORMED_STRING, prefix, 'prefix');
     checkArgument(RANGE_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     const { limit = DEFAULT_LIMIT, cursor } = options;
     const response = await this.#send(
       {
@@ -284,6 +289,7 @@ export class RegistersClient {
   async #write(key: string, value: Uint8Array | null, options: RegisterWriteOptions): Promise<RegisterWriteResult> {
     checkArgument(WELL_FORMED_STRING, key, 'key');
     checkArgument(WRITE_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     const tag: Tag | null = options.tag === undefined ? null : parseTag(options.tag);
     const request = {
       type: 'write',
@@ -306,6 +312,7 @@ export class RegistersClient {
   ): Promise<RegisterWriteResult> {
     checkArgument(WELL_FORMED_STRING, key, 'key');
     checkArgument(SIBLING_WRITE_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     const { context = EMPTY_CONTEXT, signal } = options;
     const requestOptions = parseSiblingOptions(options, options.level);
     if ((requestOptions.level as WeakerLevel) === 'weak')

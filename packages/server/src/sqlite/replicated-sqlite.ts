@@ -12,6 +12,7 @@ import {
   WAIT_OPTIONS,
   WELL_FORMED_STRING,
 } from '../base/arguments.ts';
+import { withTimeoutMs } from '../base/duration.ts';
 import { ignoreRejection } from '../embed/state-machine/callbacks.ts';
 import { type OnDiskOptions, startOnDiskHost } from '../embed/state-machine/disk/replicated-on-disk.ts';
 import type { Health } from '../embed/state-machine/health.ts';
@@ -183,6 +184,7 @@ export class ReplicatedSqlite extends HostedMember {
       (callOptions: CallOptions) =>
       async (...args: Args): Promise<Awaited<Result>> => {
         checkArgument(CALL_OPTIONS, callOptions, 'options');
+        callOptions = withTimeoutMs(callOptions);
         return (await this.#writeRouter.pendingCalls.callWithCopies(
           run as unknown as TransactionFunction,
           args,
@@ -213,6 +215,7 @@ export class ReplicatedSqlite extends HostedMember {
     checkArgument(WELL_FORMED_STRING, text, 'text');
     checkArgument(VALUE_ARRAY, values, 'values');
     checkArgument(STATEMENT_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     const { readBigInts = false, local = false, ...callOptions } = options;
     const statement = { text, values: copyValues(values), readBigInts };
     if (isSelect(text) || isReadOnlyPragma(text)) {
@@ -236,6 +239,7 @@ export class ReplicatedSqlite extends HostedMember {
   async batch(statements: readonly BoundStatement[], options: CallOptions = {}): Promise<StatementResult[]> {
     checkArgument(BOUND_STATEMENTS, statements, 'statements');
     checkArgument(CALL_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     checkStandalone(statements[0]?.text ?? '');
     return (await this.#writeRouter.pendingCalls.callWithCopies(
       executeStatements,
@@ -264,6 +268,7 @@ export class ReplicatedSqlite extends HostedMember {
   ): Promise<void> {
     checkArgument(typeof migrations === 'string' ? WELL_FORMED_STRING : MIGRATIONS, migrations, 'migrations');
     checkArgument(MIGRATE_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     const plan = {
       migrations: planMigrations(migrations, options.baseline),
       isList: Array.isArray(migrations),
@@ -286,6 +291,7 @@ export class ReplicatedSqlite extends HostedMember {
   /** Like `migrateFolder`, but can also record the migrations in Drizzle's table. */
   async [MIGRATE_FOLDER](folder: string | URL, options: MigrateOptions, drizzleTable?: string): Promise<void> {
     checkArgument(MIGRATE_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     const plan = await planFolder(folder, options.baseline, drizzleTable);
     await this.#rewrite(options, (rewriter) => migrate(rewriter, plan));
   }
@@ -297,6 +303,7 @@ export class ReplicatedSqlite extends HostedMember {
    */
   async vacuum(options: CallOptions = {}): Promise<void> {
     checkArgument(CALL_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     await this.#rewrite(options, (rewriter) => rewriter.perform(VACUUM));
   }
 
@@ -322,6 +329,7 @@ export class ReplicatedSqlite extends HostedMember {
   ): Promise<Result> {
     checkArgument(FUNCTION, query, 'query');
     checkArgument(READ_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     const run = ({ reader }: SqliteMachine): Outcome<Result> =>
       captureResult(() => ignoreRejection(reader.read(query)));
     let outcome: Outcome<Result>;
@@ -352,6 +360,7 @@ export class ReplicatedSqlite extends HostedMember {
     checkArgument(WELL_FORMED_STRING, text, 'text');
     checkArgument(VALUE_ARRAY, values, 'values');
     checkArgument(STATEMENT_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     checkStatement(text, 'read');
     checkStandalone(text);
     const { readBigInts = false, signal, timeoutMs = QUERY_TIMEOUT_MS } = options;
@@ -371,6 +380,7 @@ export class ReplicatedSqlite extends HostedMember {
   async backup(file: string, options: SqliteReadOptions = {}): Promise<void> {
     checkArgument(WELL_FORMED_STRING, file, 'file');
     checkArgument(READ_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     const { timeoutMs = BACKUP_TIMEOUT_MS } = options;
     const signal = AbortSignal.any([
       this.#member.closeSignal,

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { CRASH_TOLERANT_PROTOCOLS, PolderError, type ProtocolName, SessionTable } from '@polder/core';
 import { checkArgument, fields, oneOf, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
+import { withTimeoutMs } from '../base/duration.ts';
 import { createDataDirectory, encodeInitialRecord } from '../embed/state-machine/backup.ts';
 import type { CallOptions } from '../host/calls.ts';
 import { machineKind } from '../storage/disk/state-kind.ts';
@@ -65,6 +66,7 @@ const OPTIONS_VALIDATOR = fields<RestoreSqliteOptions>(
  */
 export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void> {
   checkArgument(OPTIONS_VALIDATOR, options, 'options');
+  options = withTimeoutMs(options);
   requireNodeSqlite();
   const { dataDirectory, name = 'm1', cluster = 'polder', consensus = 'raft' } = options;
   const file = await realpath(options.file);

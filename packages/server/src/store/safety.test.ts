@@ -46,7 +46,7 @@ describe('arguments', () => {
       ['grant has no field "ttl"', (o: never) => member.grantLease(o), { ttl: 10 }],
       ['options has no field "retries"', (o: object) => session.put('k', 'v', o), { retries: 3 }],
       ['token must be the `token` of such a session', (o: never) => member.session(o), { timeoutMs: 5 }],
-      ['options has no field "timeout"', (o: object) => member.transferLeadership('m1', o), { timeout: 5 }],
+      ['options has no field "deadline"', (o: object) => member.transferLeadership('m1', o), { deadline: 5 }],
       ['value must be a string', (v: never) => registers.write('k', v), 5],
       ['options has no field "consistency"', (o: never) => registers.read('k', o), { consistency: 'strong' }],
     ];

@@ -17,6 +17,7 @@ import {
 import { COUNT, checkArgument, OBJECT } from '../base/arguments.ts';
 import { type Clock } from '../base/clock.ts';
 import { deepClone, isUint8Array } from '../base/deep-clone.ts';
+import { withTimeoutMs } from '../base/duration.ts';
 import type { CallOptions, ProposeOptions } from '../host/calls.ts';
 import type { CatchUp } from '../host/catch-up.ts';
 import { HostedMember } from '../host/hosted-member.ts';
@@ -197,7 +198,7 @@ export class StoreClient extends HostedMember {
   async keepAlive(lease: LeaseId | LeaseReference, options: CallOptions = {}): Promise<number> {
     checkArgument(OBJECT, options, 'options', 'member.keepAlive(lease, { timeoutMs: 1000 })');
     checkArgument(KEEP_ALIVE_OPTIONS, { lease, ...options }, 'options');
-    return this.#leases.keepAlive(toLeaseId(lease), options);
+    return this.#leases.keepAlive(toLeaseId(lease), withTimeoutMs(options));
   }
 
   /**
@@ -238,6 +239,7 @@ export class StoreClient extends HostedMember {
    * wait too. Otherwise a watch could miss a write issued after the `watch` call.
    */
   async #proposeOnceCaughtUp(request: KvRequest, options: ProposeOptions): Promise<StoreResponse> {
+    options = withTimeoutMs(options);
     if (!this.#catchUp.isBehind) return this.#store.propose(request, options);
     const deadlineMs = this.#clock.nowMs() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
     // Copy the request, because the caller may reuse its buffers during the wait.
@@ -247,7 +249,8 @@ export class StoreClient extends HostedMember {
     return this.#store.propose(copy, { ...options, ...remainingTimeout });
   }
 
-  async #read(request: RequestOp, { local = false, ...callOptions }: ReadOptions): Promise<KvResult> {
+  async #read(request: RequestOp, options: ReadOptions): Promise<KvResult> {
+    const { local = false, ...callOptions } = withTimeoutMs(options);
     // The encode/decode round trip copies the request, whose bytes the caller may reuse. It also rejects fields of the
     // wrong type before they can crash the member.
     const copy = decodeKvRequest(encodeKvRequest(request));

@@ -36,7 +36,7 @@ const invalidCalls: [problem: string, call: () => unknown][] = [
   ['the method apply, but its result is missing', () => startReplicated(untyped({ stateMachine: () => {} }))],
   ['the name of a member must be a string', () => member.membership.remove(untyped())],
   ['options must be an object, but is 5', () => member.keepAlive(1n, untyped(5))],
-  ['options has no field "timeout"', () => session.close(untyped({ timeout: 5 }))],
+  ['options has no field "deadline"', () => session.close(untyped({ deadline: 5 }))],
   ['options.local must be true or false', () => counter.backup('never-written', untyped({ local: 'no' }))],
   ['options must be an object with process, file', () => new CausalService(untyped('orders'))],
   ['password must be a string. Nothing', () => resetPassword(member, 'root', untyped(1234), untyped())],

@@ -1,9 +1,9 @@
 /** A whole cluster inside one process, without ports or files, for learning and for tests. */
 import type { inProcess } from '@polder/client';
 import { PolderError } from '@polder/core';
-import { ANYTHING, checkArgument, createValidator, fields, WAIT_OPTIONS } from '../../base/arguments.ts';
+import { ANYTHING, checkArgument, createValidator, DURATION, fields, WAIT_OPTIONS } from '../../base/arguments.ts';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
-import { DURATION, toMs } from '../../base/duration.ts';
+import { toMs } from '../../base/duration.ts';
 import { abortError, OperationError } from '../../base/errors.ts';
 import { sleep, withDeadline } from '../../base/waiting.ts';
 import { LocalNetwork, type NetworkConditions } from '../../host/local-network.ts';

@@ -16,6 +16,7 @@ import {
   WAIT_OPTIONS,
   WELL_FORMED_STRING,
 } from '../../base/arguments.ts';
+import { withTimeoutMs } from '../../base/duration.ts';
 import { asError, OperationError } from '../../base/errors.ts';
 import { HeapBudget } from '../../base/heap-budget.ts';
 import { readRenamedOption } from '../../base/option-aliases.ts';
@@ -234,7 +235,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
     const usage = "replicated.backup('counter.backup', { local: true })";
     checkArgument(WELL_FORMED_STRING, file, 'file', usage);
     checkArgument(fields({ ...WAIT_OPTIONS, local: BOOLEAN }), givenOptions, 'options', usage);
-    const { local = false, ...options } = givenOptions;
+    const { local = false, ...options } = withTimeoutMs(givenOptions);
     const openSnapshot = (): SnapshotEncoder => this.#host.requests.snapshot();
     await writeBackup(
       local ? openSnapshot() : (await this.#host.requests.readLinearizably(openSnapshot, options)).value,
@@ -251,6 +252,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
    */
   async snapshot(options: CallOptions = {}): Promise<void> {
     checkArgument(CALL_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     const { appliedIndex, snapshotIndex } = this.#host.status();
     if (snapshotIndex === undefined) {
       const message = 'PBFT members take coordinated checkpoints, not on-demand snapshots. Use backup() instead.';
@@ -319,6 +321,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
   ): Promise<Value> {
     try {
       if (options !== undefined) checkArgument(PROPOSE_OPTIONS, options, 'options');
+      options &&= withTimeoutMs(options);
       // Encode now, because the caller may mutate the command during the wait for capacity.
       const bytes = this.#codec.encode(command);
       if (options !== undefined && readRenamedOption(options, 'waitForCapacity') === true)
@@ -362,6 +365,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
   ): Promise<T> {
     checkArgument(FUNCTION, query, 'query');
     checkArgument(CALL_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     return unwrapQueryResult((await this.#host.requests.read(query as Query<View>, options)).value) as T;
   }
 
@@ -386,6 +390,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
     const propose = (envelope: Envelope, callOptions: CallOptions): Promise<WithPosition<ApplyOutcome>> =>
       this.#host.requests.propose(encodeEnvelope(envelope), callOptions);
     checkArgument(CALL_OPTIONS, options, 'options');
+    options = withTimeoutMs(options);
     if (token === undefined || token === null) {
       return new ReplicatedSession(propose, this.#codec, await openSession(propose, options), true);
     }

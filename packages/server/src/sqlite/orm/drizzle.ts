@@ -13,12 +13,14 @@ import * as sqliteCore from 'drizzle-orm/sqlite-core';
 import {
   ANYTHING,
   checkArgument,
+  DURATION,
   FUNCTION,
   fields,
   MILLISECONDS,
   oneOf,
   WELL_FORMED_STRING,
 } from '../../base/arguments.ts';
+import { withTimeoutMs } from '../../base/duration.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { MigrateOptions, ReplicatedSqlite, Sql, Transaction, TransactionOptions } from '../index.ts';
 import { DRIZZLE_TABLE } from '../migrations/folder-plan.ts';
@@ -45,6 +47,8 @@ export interface DrizzleOptions<Tables extends Schema = Record<string, never>>
   extends Omit<DrizzleConfig<Tables>, 'cache'> {
   /** Timeout for each statement, batch and transaction. Default: the same as for `db.execute`. */
   readonly timeoutMs?: number;
+  /** The same limit as `timeoutMs`, in milliseconds or as a duration such as `'5s'`. */
+  readonly timeout?: number | string;
 }
 
 export interface DrizzleMigrateOptions extends MigrateOptions {
@@ -63,6 +67,7 @@ const OPTIONS_VALIDATOR = fields<DrizzleOptions>({
   schema: ANYTHING,
   logger: ANYTHING,
   casing: oneOf('snake_case', 'camelCase'),
+  timeout: DURATION,
   timeoutMs: MILLISECONDS,
 });
 
@@ -139,6 +144,7 @@ export function drizzle<Tables extends Schema = Record<string, never>>(
 ): ReplicatedDrizzle<Tables> {
   checkArgument(DATABASE_VALIDATOR, db, 'db');
   checkArgument(OPTIONS_VALIDATOR, options, 'options');
+  options = withTimeoutMs(options);
   requireColumnSupport('The Drizzle adapter');
   return new ReplicatedDrizzle(db, options);
 }

@@ -4,12 +4,14 @@ import {
   ANYTHING,
   BOOLEAN,
   checkArgument,
+  DURATION,
   fields,
   MILLISECONDS,
   objectWith,
   WELL_FORMED_STRING,
 } from '../../base/arguments.ts';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
+import { withTimeoutMs } from '../../base/duration.ts';
 import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
 import { MIGRATE_LIST, RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { quoteName } from '../sql/database.ts';
@@ -28,6 +30,8 @@ export interface KyselyOptions extends Omit<KyselyConfig, 'dialect'> {
   readonly readBigInts?: boolean;
   /** Timeout for each statement and transaction. Default: the same as for `db.execute`. */
   readonly timeoutMs?: number;
+  /** The same limit as `timeoutMs`, in milliseconds or as a duration such as `'5s'`. */
+  readonly timeout?: number | string;
 }
 
 /** Kysely's type of this name, which versions 0.28 and 0.29 export from different entry points. */
@@ -48,6 +52,7 @@ const OPTIONS_VALIDATOR = fields<KyselyOptions>({
   plugins: ANYTHING,
   log: ANYTHING,
   readBigInts: BOOLEAN,
+  timeout: DURATION,
   timeoutMs: MILLISECONDS,
 });
 /** The key of an internal method that creates a Kysely instance for a transaction or migration. */
@@ -107,6 +112,7 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
 export function kysely<Tables>(db: ReplicatedSqlite, options: KyselyOptions = {}): ReplicatedKysely<Tables> {
   checkArgument(DATABASE_VALIDATOR, db, 'db');
   checkArgument(OPTIONS_VALIDATOR, options, 'options');
+  options = withTimeoutMs(options);
   requireColumnSupport('The Kysely adapter');
   return new ReplicatedKysely(db, options);
 }
