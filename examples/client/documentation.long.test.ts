@@ -78,7 +78,7 @@ it('the samples in the guides to the store, locks and services compile and behav
       .replace("'http://10.0.0.1:2379'", "'http://' + endpoints[0]")
       .replace('await using store', 'await using mine'),
   );
-  expect(samples).toHaveLength(13);
+  expect(samples).toHaveLength(14);
   const prelude = `requests++; const [clusterA, clusterB] = [${await buildClusterExpression('a')}, ${await buildClusterExpression('b')}];`;
   const outputLines = await runWithStore('client', prelude, samples);
   for (const line of ['nothing yet', 'fence true', 'leads', '100', 'changed 200', '200', 'null'])
@@ -138,7 +138,6 @@ it('the code fragments in docs/guides/embedding.md compile and behave as documen
     sessionSample,
     membershipChange,
     backupSample,
-    localNetworkSample,
     ...others
   ] = rest.map((code) =>
     code
@@ -155,7 +154,7 @@ it('the code fragments in docs/guides/embedding.md compile and behave as documen
     'embedding',
     `
 import { inProcess, key, put } from '@polder/client';
-import { type ApplyContext, LocalNetwork, restoreReplicated, startMember, startReplicated } from '@polder/server';
+import { type ApplyContext, restoreReplicated, startMember, startReplicated } from '@polder/server';
 ${/^class Counter.*?^\}/ms.exec(counterSample)?.[0]}
 const stateMachine = () => new Counter();
 ${optionsCode}
@@ -174,14 +173,13 @@ console.log('restored', await (await startReplicated({ name: 'a', dataDirectory:
 
 class Doubler { #total = 0; ${applySample} snapshot() { return this.#total; } restore(total: number) { this.#total = total; } view() {} }
 console.log('doubled', new Doubler().apply({ add: 3, double: true }, { index: 1, term: 1, version: 1 }));
-{ ${localNetworkSample} console.log('local', all.length); }
 
 const member = await startMember();
 const signal = AbortSignal.timeout(3_000);
 { ${storeSample} }
 `,
   );
-  for (const line of ['reads 1 1 1', 'members a,b,d', 'restored 2', 'doubled 6', 'local 3', 'running'])
+  for (const line of ['reads 1 1 1', 'members a,b,d', 'restored 2', 'doubled 6', 'running'])
     expect(outputLines).toContain(line);
 });
 

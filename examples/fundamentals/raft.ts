@@ -4,23 +4,31 @@ const consensus = 'raft'; // or 'paxos', or 'pbft'
 const cluster = await startCluster({ members: 5, consensus });
 const patience = { timeout: '1m' } as const; // An election can take long on a busy machine.
 
-const firstLeader = await cluster.leader();
-await cluster.client(firstLeader).put('x', 'one', patience);
+function printLogs(title: string, names: string[]) {
+  const logs = names.map((name) => cluster.log(name).filter(({ command }) => command?.type === 'put'));
+  console.log(`\n${title}\n  old leader            new leader`);
+  for (const row of [0, 1]) {
+    const cells = logs.map((log) => `${log[row]?.command?.['value']}, ${log[row]?.committed ? '' : 'un'}committed`);
+    console.log(`  ${cells[0]?.padEnd(22)}${cells[1]}`);
+  }
+}
+
+const oldLeader = await cluster.leader();
+await cluster.client(oldLeader).put('x', 'one', patience);
 console.log('the leader has committed "one"');
 
-await cluster.fail(firstLeader);
-const secondLeader = await cluster.leader(patience);
-console.log(secondLeader === firstLeader ? 'it still leads' : 'it fails, and the others elect a new leader');
+cluster.partition([oldLeader]);
+const lostWrite = cluster.client(oldLeader).put('x', 'lost', { timeout: '500ms' });
+await lostWrite.catch(() => console.log('it is cut off, cannot commit "lost", and fails'));
+await cluster.fail(oldLeader);
 
-const inherited = await cluster.client(secondLeader).get('x', patience);
-console.log(`the new leader reads "${inherited.entry?.text}", and writes "two"`);
-await cluster.client(secondLeader).put('x', 'two', patience);
+const newLeader = await cluster.leader(patience);
+await cluster.client(newLeader).put('x', 'two', patience);
+printLogs('the others elect a new leader, which commits "two"', [oldLeader, newLeader]);
 
-await cluster.recover(firstLeader);
-console.log('the old leader recovers');
-for (const name of cluster.names) {
-  const { entry, revision } = await cluster.client(name).get('x', patience);
-  console.log(`  ${name} reads "${entry?.text}" at revision ${revision}`);
-}
+cluster.heal();
+await cluster.recover(oldLeader);
+const { entry } = await cluster.client(oldLeader).get('x', patience);
+printLogs(`the old leader returns, and reads "${entry?.text}"`, [oldLeader, newLeader]);
 
 await cluster.close();

@@ -8,7 +8,9 @@ export {
   type SystemErrorClass,
 } from './base/system-errors.ts';
 export { CongestionWindow, type DelaySample } from './consensus/congestion-window.ts';
+export type { LogView } from './consensus/log-view.ts';
 export type { ProposalWindow } from './consensus/proposal-window.ts';
 export { DEFAULT_TIMING } from './consensus/timing.ts';
+export { decodeStoreCommand, type LogRow, listLog, type StoreCommand } from './driver/log-listing.ts';
 export { PART_FILE } from './driver/own-snapshots.ts';
 export { INCOMING_FILE } from './driver/snapshot-install.ts';

@@ -7,6 +7,7 @@
  */
 
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
+import type { LogView } from './log-view.ts';
 import type { ProposalWindow } from './proposal-window.ts';
 import type { Timing } from './timing.ts';
 
@@ -347,6 +348,8 @@ export interface Replica<Message> {
   /** The time at which the replica needs the next `tick`. */
   deadlineUs(): number;
   status(): ReplicaStatus;
+  /** Returns the log for people to read. It takes time in proportion to the log's length. */
+  viewLog?(): LogView;
   save(writer: ByteWriter): void;
   load(reader: ByteReader): void;
 }

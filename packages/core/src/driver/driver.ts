@@ -21,6 +21,7 @@ import {
   serializeNested,
   varint,
 } from '../consensus/codecs.ts';
+import type { LogView } from '../consensus/log-view.ts';
 import type { ProposalWindow } from '../consensus/proposal-window.ts';
 import type { Effect, MembershipChange, Replica, ReplicaEvent, WriteSequenceNumber } from '../consensus/replica.ts';
 import { DEFAULT_TIMING } from '../consensus/timing.ts';
@@ -216,6 +217,11 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
   /** Requests a snapshot of everything applied so far. `status` shows when it is durable. */
   snapshotSoon(): void {
     this.#stateKeeper.scheduleSnapshot();
+  }
+
+  viewLog(): LogView {
+    assert(this.#replica.viewLog !== undefined, 'the replica can show its log');
+    return this.#replica.viewLog();
   }
 
   status(): DriverStatus {

@@ -5,6 +5,7 @@
 
 export * from './deprecated.ts';
 export { BUGS, getSearchScenario, SEARCHES, type SearchName } from './protocols/catalog.ts';
+export { cluster } from './protocols/cluster.ts';
 export * from './protocols/comparison/index.ts';
 export { PAXOS_BUGS } from './protocols/paxos/bugs/bugs.ts';
 export type { PaxosSimulationOptions } from './protocols/paxos/protocol.ts';
@@ -23,7 +24,7 @@ export * from './protocols/plan/index.ts';
 export { raftWithoutExplorer } from './protocols/raft/definition.ts';
 export { Invariants } from './protocols/raft/invariants.ts';
 export type { RaftOutcome, RaftRequest, RaftSimulationOptions, RaftTypes } from './protocols/raft/protocol.ts';
-export { type ClusterOptions, cluster, raft, SimulatedCluster } from './protocols/raft/protocol.ts';
+export { type ClusterOptions, raft, SimulatedCluster } from './protocols/raft/protocol.ts';
 export {
   generalRaft,
   raftBadDisks,

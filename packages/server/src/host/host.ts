@@ -8,7 +8,7 @@ import {
   injectByzantineFault,
   protocolOf,
 } from '@polder/core';
-import type { ProposalWindow } from '@polder/core/internal';
+import type { LogView, ProposalWindow } from '@polder/core/internal';
 import { CHANNELS } from '../base/channels.ts';
 import { asError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
@@ -323,6 +323,10 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   /** Returns the driver's status. It is cached between ticks, because every response reads it. */
   status(): DriverStatus {
     return this.#status ?? this.#driver.status();
+  }
+
+  viewLog(): LogView {
+    return this.#driver.viewLog();
   }
 
   /** Returns null if no leader is known. */

@@ -1,3 +1,4 @@
+import type { LogView } from '@polder/core/internal';
 import { BOOLEAN, checkArgument, fields, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
 import { withTimeoutMs } from '../base/duration.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
@@ -15,8 +16,11 @@ const CLOSE_OPTIONS = fields<CloseOptions>({ graceful: BOOLEAN, handOver: BOOLEA
 /** The parts of a host that do not depend on its state machine. */
 type AnyHost = Pick<
   Host<never, never, never, never>,
-  'options' | 'events' | 'stopped' | 'leader' | 'membership' | 'close'
+  'options' | 'events' | 'stopped' | 'leader' | 'membership' | 'close' | 'viewLog'
 > & { readonly requests: AnyRequests };
+
+/** The method by which `startCluster` reads a member's log. */
+export const VIEW_LOG: unique symbol = Symbol('viewLog');
 
 /** Base class of all in-process members, whichever state machine they replicate. */
 export abstract class HostedMember implements AsyncDisposable {
@@ -74,6 +78,10 @@ export abstract class HostedMember implements AsyncDisposable {
   async close(options: CloseOptions = {}): Promise<void> {
     checkArgument(CLOSE_OPTIONS, options, 'options');
     return this.#host.close({ graceful: readRenamedOption(options, 'graceful') ?? true });
+  }
+
+  [VIEW_LOG](): LogView {
+    return this.#host.viewLog();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

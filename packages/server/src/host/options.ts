@@ -342,7 +342,8 @@ function createPbftSigner(
     const names = members.map(({ name }) => name);
     return createSigner(network.signingKeys(self.name, names), self, members);
   }
-  const why = 'Members that run PBFT sign their messages, so they need keys';
+  const why =
+    'Members that run PBFT sign their messages, so they need keys, which a LocalNetwork generates only without a dataDirectory';
   throw new PolderError('InvalidOptions', `${why}: set signing (docs/operations/pbft.md). The member was not started.`);
 }
 

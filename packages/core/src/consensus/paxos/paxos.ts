@@ -17,6 +17,7 @@ import { type BootstrapState, ClusterIdentity } from '../cluster-identity.ts';
 import { bool, type FieldSerializer, objectCodec, orNull, SerializableState, varint } from '../codecs.ts';
 import { encodeConfiguration, isConfiguration } from '../configuration.ts';
 import { Eligibility } from '../eligibility.ts';
+import { type LogView, viewEntries } from '../log-view.ts';
 import type { ProposalWindow } from '../proposal-window.ts';
 import { type Proposal, Proposals } from '../proposals.ts';
 import { Reads } from '../reads.ts';
@@ -38,7 +39,7 @@ import { DEFAULT_SNAPSHOT_TRANSFER } from '../snapshot-transfer.ts';
 import { stopAsRemovedEffect } from '../stopped-members.ts';
 import { SuspectLog } from '../suspect-log.ts';
 import { DEFAULT_TIMING, type Timing } from '../timing.ts';
-import { FIRST_FIXED_OWNER_BALLOT } from './ballots.ts';
+import { FIRST_FIXED_OWNER_BALLOT, ownerOf } from './ballots.ts';
 import type { Candidacy } from './candidacy.ts';
 import { Election } from './election.ts';
 import { Leadership, NO_REPLY } from './leadership.ts';
@@ -217,6 +218,12 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
       this.#election.deadlineUs,
       needsRetransmit ? this.#heartbeatDeadlineUs : Number.POSITIVE_INFINITY,
     );
+  }
+
+  viewLog(): LogView {
+    const ballot = this.#election.promisedBallot;
+    const promisedTo = ballot === 0 ? 0 : ownerOf(ballot, this.#membership.ids);
+    return viewEntries(this.status(), promisedTo, (index) => this.#slots.get(index)?.entry);
   }
 
   status(): ReplicaStatus {

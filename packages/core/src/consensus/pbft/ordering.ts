@@ -44,6 +44,11 @@ interface OwnCommit {
   readonly commit: Vote;
 }
 
+export interface HeldBatch extends Pick<Vote, 'sequence' | 'view'> {
+  readonly requests: readonly Request[];
+  readonly committed: boolean;
+}
+
 type SavedSlot = Omit<Slot, 'certificate' | 'batches'>;
 
 const savedSlotCodec = record<SavedSlot>({
@@ -72,6 +77,18 @@ export class Ordering extends SerializableState {
     super();
     this.#context = context;
     this.#onAccepted = onAccepted;
+  }
+
+  /** Returns the batches that this member holds: for each number the committed one, or else the proposed one. */
+  listBatches(): HeldBatch[] {
+    const held = [...this.#slots.values()].flatMap(({ proposal, commitProof, batches }) => {
+      const vote = commitProof?.[0] ?? proposal;
+      const requests = vote && batches.get(vote.digest);
+      return vote && requests
+        ? { sequence: vote.sequence, view: vote.view, requests, committed: commitProof !== null }
+        : [];
+    });
+    return held.toSorted((a, b) => a.sequence - b.sequence);
   }
 
   get nextSequence(): number {

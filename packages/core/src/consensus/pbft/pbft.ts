@@ -34,7 +34,7 @@ import {
   type PbftTiming,
   sortMembers,
 } from './options.ts';
-import { Ordering } from './ordering.ts';
+import { type HeldBatch, Ordering } from './ordering.ts';
 import { PendingRequests } from './pending-requests.ts';
 import { Proofs } from './proofs.ts';
 import { type PbftRecord, recordCodec } from './record.ts';
@@ -174,6 +174,10 @@ export class Pbft extends SerializableState {
       this.#views.deadlineUs,
       this.#suspicions.deadlineUs,
     );
+  }
+
+  listBatches(): HeldBatch[] {
+    return this.#ordering.listBatches();
   }
 
   status(): PbftStatus {

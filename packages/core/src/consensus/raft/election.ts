@@ -87,6 +87,10 @@ export class Election extends SerializableState {
     return this.#role;
   }
 
+  get votedFor(): number {
+    return this.#votedFor;
+  }
+
   get term(): number {
     return this.#term;
   }

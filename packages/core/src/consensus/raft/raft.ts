@@ -20,6 +20,7 @@ import { ClusterIdentity } from '../cluster-identity.ts';
 import { bool, type FieldSerializer, objectCodec, orNull, SerializableState, varint } from '../codecs.ts';
 import { encodeConfiguration, findConfiguredMember } from '../configuration.ts';
 import { Eligibility } from '../eligibility.ts';
+import { type LogView, viewEntries } from '../log-view.ts';
 import type { ProposalWindow } from '../proposal-window.ts';
 import { Proposals } from '../proposals.ts';
 import { Reads } from '../reads.ts';
@@ -219,6 +220,10 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
       ? this.#heartbeatDeadlineUs
       : Number.POSITIVE_INFINITY;
     return Math.min(requestDeadlineUs, this.#election.deadlineUs, registrationDeadlineUs);
+  }
+
+  viewLog(): LogView {
+    return viewEntries(this.status(), this.#election.votedFor, (index) => this.#log.entryAt(index));
   }
 
   status(): ReplicaStatus {

@@ -13,6 +13,7 @@ import { PolderError } from '../../base/error.ts';
 import { fixedClusterId } from '../../consensus/cluster-identity.ts';
 import { type FieldSerializer, list, map, SerializableState, serializeNested, varint } from '../../consensus/codecs.ts';
 import { initialConfiguration } from '../../consensus/configuration.ts';
+import type { LogView } from '../../consensus/log-view.ts';
 import {
   PBFT_MESSAGE_TYPES,
   type PbftOptions,
@@ -31,7 +32,7 @@ import type { DriverOptions, DriverStatus } from '../options.ts';
 import type { OpenSnapshot } from '../snapshots.ts';
 import { StallDetector } from '../stall-detector.ts';
 import { ByzantineBehavior, type ByzantineFault } from './byzantine-faults.ts';
-import { decodeReceipt, Executor } from './executor.ts';
+import { decodeCommandBatch, decodeReceipt, Executor } from './executor.ts';
 import { PbftHost, type PbftHostOptions, type PbftHostStatus } from './host.ts';
 import { CLIENT_POOL_SIZE, type ConfirmedBatch, confirmedBatchCodec, RequestBatcher } from './requests.ts';
 
@@ -236,6 +237,18 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
       name: { index: stateMachine.appliedIndex(), term: this.#executor.term },
       source: stateMachine.openSnapshot(),
     };
+  }
+
+  /** Each command has the sequence number of its batch. Batches that only order reads leave gaps. */
+  viewLog(): LogView {
+    const snapshotIndex = this.#host.status().stable;
+    const batches = this.#host.listBatches().filter(({ sequence }) => sequence > snapshotIndex);
+    const entries = batches.flatMap(({ sequence, view, requests, committed }) =>
+      requests
+        .flatMap(({ operation }) => decodeCommandBatch(operation)?.commands ?? [])
+        .map(({ command }) => ({ index: sequence, term: view, isProposal: true, command, committed })),
+    );
+    return { votedFor: 0, snapshotIndex, entries };
   }
 
   status(): DriverStatus {

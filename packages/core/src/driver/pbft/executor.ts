@@ -64,7 +64,7 @@ export function encodeCommandBatch(batch: CommandBatch): Uint8Array {
 }
 
 /** Returns null if the bytes are not a batch, because a Byzantine member may send anything. */
-function decodeCommandBatch(operation: Uint8Array): CommandBatch | null {
+export function decodeCommandBatch(operation: Uint8Array): CommandBatch | null {
   try {
     const reader = new ByteReader(operation);
     const batch = commandBatchCodec.decode(reader);

@@ -92,6 +92,10 @@ export class PbftHost extends JournalHost<Event, PbftEffect, UnreachableEvent> {
     return this.journal.isWriting;
   }
 
+  listBatches(): ReturnType<Pbft['listBatches']> {
+    return this.#pbft.listBatches();
+  }
+
   status(): PbftHostStatus {
     const { phase, malformedFrames } = this;
     return { ...this.#pbft.status(), phase, boot: this.#boot, founded: this.#isBootstrapped, malformedFrames };

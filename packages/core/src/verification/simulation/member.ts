@@ -60,6 +60,11 @@ export class SimulatedMember<Types extends ProtocolTypes> extends SerializableSt
     return this.#process !== null;
   }
 
+  /** The running process, or null while the member is down. */
+  get process(): Process<Types['status']> | null {
+    return this.#process;
+  }
+
   get paused(): boolean {
     return this.#isPaused;
   }

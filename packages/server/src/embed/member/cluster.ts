@@ -1,14 +1,24 @@
 /** A whole cluster inside one process, without ports or files, for learning and for tests. */
-import type { inProcess } from '@polder/client';
 import { PolderError } from '@polder/core';
+import { type LogRow, listLog, type StoreCommand } from '@polder/core/internal';
 import { ANYTHING, checkArgument, createValidator, DURATION, fields, WAIT_OPTIONS } from '../../base/arguments.ts';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { toMs } from '../../base/duration.ts';
 import { abortError, OperationError } from '../../base/errors.ts';
 import { sleep, withDeadline } from '../../base/waiting.ts';
+import { type HostedMember, VIEW_LOG } from '../../host/hosted-member.ts';
 import { LocalNetwork, type NetworkConditions } from '../../host/local-network.ts';
 import { MemoryVolume } from '../../storage/memory-disk.ts';
-import { type Member, type MemberOptions, type MemberStatus, startMember } from './member.ts';
+import type { ReplicatedOptions } from '../state-machine/replicated.ts';
+import type { CodecsOption } from '../state-machine/state-machine.ts';
+import {
+  type ClusterKind,
+  createMachineKind,
+  loadStoreKind,
+  type MachineClusterClient,
+  type StoreClusterClient,
+} from './cluster-kinds.ts';
+import type { MemberOptions, MemberStatus } from './member.ts';
 
 interface WaitOptions {
   /** Milliseconds, or a duration such as `'5s'`. Default: 30 s. */
@@ -24,21 +34,30 @@ export interface ClusterOptions
   readonly members?: number;
 }
 
+/** The options of a cluster that replicates your own state machine instead of the store. */
+export type MachineClusterOptions<Command, Result, State, View> = Omit<ClusterOptions, 'registers'> &
+  CodecsOption<Command, Result, State> & {
+    /** Creates an empty state machine, such as `() => new Bank()`. */
+    readonly stateMachine: ReplicatedOptions<Command, Result, State, View>['stateMachine'];
+  } & Pick<ReplicatedOptions<Command, Result, State, View>, 'check' | 'snapshots' | 'verifyDeterminism'>;
+
 /** A failed member has the role `down`, and otherwise its last status. */
 export type ClusterMemberStatus = Omit<MemberStatus, 'role'> & {
   readonly name: string;
   readonly role: MemberStatus['role'] | 'down';
+  /** The member for which this one has voted in its term, or whose ballot it has promised. PBFT has no such vote. */
+  readonly votedFor: string | null;
+  /** The index of the last row of `log`. */
+  readonly logLength: number;
 };
 
-type Client = ReturnType<typeof inProcess>;
-
 /** One member through all its restarts. */
-interface Slot {
-  member: Member;
+interface Slot<Client> {
+  member: HostedMember;
   isDown: boolean;
   /** The end of the latest `fail` or `recover`. */
   change: Promise<unknown>;
-  readonly start: () => Promise<Member>;
+  readonly start: () => Promise<HostedMember>;
   readonly client: Client;
 }
 
@@ -50,45 +69,65 @@ export const MEMBER_COUNT = createValidator(
   (value) => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= MAX_MEMBERS,
   `a number from 1 to ${MAX_MEMBERS}`,
 );
-const OPTIONS = fields<ClusterOptions>({
+const OPTIONS = fields<ClusterOptions & MachineClusterOptions<never, never, never, never>>({
   ...WAIT_FIELDS,
   members: MEMBER_COUNT,
-  // `startMember` checks these.
+  // Each member checks these.
   consensus: ANYTHING,
   timing: ANYTHING,
   registers: ANYTHING,
   logLevel: ANYTHING,
+  stateMachine: ANYTHING,
+  codecs: ANYTHING,
+  check: ANYTHING,
+  snapshots: ANYTHING,
+  verifyDeterminism: ANYTHING,
 });
 
+/**
+ * Starts a cluster in this process that replicates your state machine. Resolves when every member serves.
+ *
+ * @param options The state machine, the number of members, their settings, and the limits of the wait for their start.
+ */
+export function startCluster<Command, Result, State, View>(
+  options: MachineClusterOptions<Command, Result, State, View>,
+): Promise<Cluster<MachineClusterClient<Command, Result, View>, Command>>;
 /**
  * Starts a cluster in this process. Resolves when every member serves the store and the registers.
  *
  * @param options The number of members, the settings that they share, and the limits of the wait for their start.
  */
-export function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  return Cluster.start(options);
+export function startCluster(options?: ClusterOptions): Promise<Cluster>;
+export async function startCluster(options: ClusterOptions = {}): Promise<Cluster<unknown, unknown>> {
+  checkArgument(OPTIONS, options, 'options', 'startCluster({ members: 5 })');
+  const kind = 'stateMachine' in options ? createMachineKind(options as never) : await loadStoreKind();
+  return Cluster.start<unknown, unknown>(kind, options);
 }
 
-export class Cluster implements AsyncDisposable {
+export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implements AsyncDisposable {
   readonly names: readonly string[];
   readonly #network = new LocalNetwork();
-  readonly #slots = new Map<string, Slot>();
+  readonly #kind: ClusterKind<Client, Command>;
+  readonly #slots = new Map<string, Slot<Client>>();
   #isClosed = false;
 
-  private constructor(size: number) {
+  private constructor(kind: ClusterKind<Client, Command>, size: number) {
+    this.#kind = kind;
     this.names = Object.freeze(Array.from({ length: size }, (_, index) => `m${index + 1}`));
   }
 
-  static async start(options: ClusterOptions): Promise<Cluster> {
-    checkArgument(OPTIONS, options, 'options', 'startCluster({ members: 5 })');
+  static async start<Client, Command>(
+    kind: ClusterKind<Client, Command>,
+    options: ClusterOptions,
+  ): Promise<Cluster<Client, Command>> {
     const { members = 3, timeout: _timeout, signal: _signal, ...memberOptions } = options;
-    const cluster = new Cluster(members);
+    const cluster = new Cluster(kind, members);
     const starts = cluster.names.map((name) => cluster.#addMember(name, memberOptions));
     try {
       await Promise.all(starts);
       await cluster.#retry(options, async (signal) => {
-        await Promise.all(cluster.#running.map((member) => member.get('probe', { signal })));
-        return cluster.#running.every(({ registers }) => registers.status().state === 'ready') || undefined;
+        const areReady = await Promise.all(cluster.#running.map((member) => kind.probe(member, signal)));
+        return areReady.every(Boolean) || undefined;
       });
       return cluster;
     } catch (error) {
@@ -108,9 +147,9 @@ export class Cluster implements AsyncDisposable {
     checkArgument(fields<WaitOptions>(WAIT_FIELDS), options, 'options', "cluster.leader({ timeout: '5s' })");
     return this.#retry(options, async (signal) => {
       const witness = await Promise.any(
-        this.#running.map((member) => member.get('probe', { signal }).then(() => member)),
+        this.#running.map((member) => this.#kind.probe(member, signal).then(() => member)),
       );
-      const { term } = witness.status();
+      const { term } = this.#kind.getStatus(witness);
       return this.status().find((status) => status.role === 'leader' && status.term === term)?.name;
     });
   }
@@ -119,9 +158,17 @@ export class Cluster implements AsyncDisposable {
   status(): ClusterMemberStatus[] {
     return this.names.map((name) => {
       const { member, isDown } = this.#findSlot(name);
-      const status = member.status();
-      return { name, ...status, role: isDown ? 'down' : status.role };
+      const status = this.#kind.getStatus(member);
+      const log = member[VIEW_LOG]();
+      const votedFor = this.names[log.votedFor - 1] ?? null;
+      const logLength = log.entries.at(-1)?.index ?? log.snapshotIndex;
+      return { name, ...status, role: isDown ? 'down' : status.role, votedFor, logLength };
     });
+  }
+
+  /** Lists a member's log, with the decoded commands. A failed member shows the log that it had last. */
+  log(name: string): LogRow<Command>[] {
+    return listLog(this.#findSlot(name).member[VIEW_LOG](), this.#kind.decode);
   }
 
   /** Lets each member reach only its own group. Members that are not named form one more group. */
@@ -159,7 +206,7 @@ export class Cluster implements AsyncDisposable {
   /** Closes all clients and members. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.allSettled([...this.#slots.values()].map(({ client }) => client.close()));
+    await Promise.allSettled([...this.#slots.values()].map(async ({ client }) => this.#kind.closeClient?.(client)));
     await Promise.all([...this.#slots.keys()].map((name) => this.fail(name)));
   }
 
@@ -168,38 +215,30 @@ export class Cluster implements AsyncDisposable {
   }
 
   async #addMember(name: string, options: MemberOptions): Promise<void> {
-    // Servers load this module too, and do not need the client.
-    const { inProcess } = await import('@polder/client');
     const members = this.names.map((each, index) => ({ name: each, id: index + 1 }));
     const volumes = { consensus: new MemoryVolume(), registers: new MemoryVolume() };
-    const start = () => startMember({ ...options, name, members, network: this.#network }, { volumes });
-    const current = (): Required<Parameters<typeof inProcess>[0]> => {
+    const start = () => this.#kind.start({ ...options, name, members, network: this.#network }, { volumes });
+    const running = (): HostedMember => {
       const { member, isDown } = this.#findSlot(name);
       if (isDown)
         throw new OperationError('NoLeader', 'notApplied', `Member ${name} is down. Recover it, or ask another.`);
       return member;
     };
-    const client = inProcess({
-      propose: async (...input) => current().propose(...input),
-      read: async (...input) => current().read(...input),
-      watch: (...input) => current().watch(...input),
-      keepAlive: async (...input) => current().keepAlive(...input),
-      callRegisters: (...input) => this.#findSlot(name).member.callRegisters(...input),
-    });
+    const client = this.#kind.createClient({ running, latest: () => this.#findSlot(name).member });
     this.#slots.set(name, { member: await start(), isDown: false, change: Promise.resolve(), start, client });
   }
 
-  get #running(): Member[] {
+  get #running(): HostedMember[] {
     return [...this.#slots.values()].filter(({ isDown }) => !isDown).map(({ member }) => member);
   }
 
-  #findSlot(name: string): Slot {
+  #findSlot(name: string): Slot<Client> {
     const slot = this.#slots.get(name);
     if (slot !== undefined) return slot;
     throw new PolderError('UnknownMember', `There is no member named ${name}. Use one of ${this.names.join(', ')}.`);
   }
 
-  async #change(name: string, apply: (slot: Slot) => Promise<void>): Promise<void> {
+  async #change(name: string, apply: (slot: Slot<Client>) => Promise<void>): Promise<void> {
     const slot = this.#findSlot(name);
     const change = slot.change.then(() => apply(slot));
     slot.change = change.catch(() => undefined);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { utf8 } from '../../../base/bytes.ts';
-import { cluster } from './protocol.ts';
+import { cluster } from '../cluster.ts';
 
 const SECOND_US = 1_000_000;
 

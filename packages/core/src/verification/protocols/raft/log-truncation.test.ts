@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { cluster } from './protocol.ts';
+import { cluster } from '../cluster.ts';
 
 const SECOND_US = 1_000_000;
 

@@ -1,10 +1,8 @@
 /** Raft with the key-value store, as the simulator runs it. */
 
-import { checkArgument, OBJECT } from '../../../base/argument-checks.ts';
 import type { RaftMessage, RaftRules } from '../../../consensus/raft/index.ts';
 import { type ExplorationBounds, type ExplorationReport, exploreModel } from '../../explore/exploration.ts';
 import { SystemModel } from '../../explore/system-model.ts';
-import { MEMBER_COUNT } from '../../simulation/argument-validators.ts';
 import { resolveAliases } from '../../simulation/option-aliases.ts';
 import type { Protocol } from '../../simulation/protocol.ts';
 import type { BugHooks } from '../store/bug-hooks.ts';
@@ -81,17 +79,4 @@ export class SimulatedCluster extends CheckedCluster<RaftMessage, RaftRules, Inv
   constructor(options: ClusterOptions) {
     super(defineCheckedRaft(), options);
   }
-}
-
-/**
- * Creates a simulated Raft cluster in one line: `cluster(5, { seed: 7 })`.
- *
- * @param members Number of members, from 1 to 31. Their IDs are 1 to n.
- * @param options The seed (default: 1), and the members' timing, storage and snapshot settings.
- */
-export function cluster(members: number, options: Partial<Omit<ClusterOptions, 'members'>> = {}): SimulatedCluster {
-  const usage = 'cluster(5, { seed: 7 })';
-  checkArgument(MEMBER_COUNT, members, 'members', usage);
-  checkArgument(OBJECT, options, 'options', usage);
-  return new SimulatedCluster({ ...options, seed: options.seed ?? 1, members });
 }

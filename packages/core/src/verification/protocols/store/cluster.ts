@@ -1,7 +1,9 @@
 import {
+  ANYTHING,
   BOOLEAN,
   COUNT,
   checkArgument,
+  createValidator,
   FUNCTION,
   fields,
   INTEGER,
@@ -12,19 +14,23 @@ import {
   STRING,
 } from '../../../base/argument-checks.ts';
 import { text, utf8 } from '../../../base/bytes.ts';
+import { PolderError } from '../../../base/error.ts';
 import type { Codec } from '../../../consensus/replica.ts';
 import { decodeFrame } from '../../../driver/index.ts';
+import { decodeStoreCommand, type LogRow, listLog, type StoreCommand } from '../../../driver/log-listing.ts';
 import type { KvRequest } from '../../../kv/index.ts';
 import { MEMBER_COUNT } from '../../simulation/argument-validators.ts';
+import { type SimulatedDuration, toMicroseconds } from '../../simulation/duration.ts';
 import { omitUndefined } from '../../simulation/optional-fields.ts';
 import { Simulation } from '../../simulation/simulation.ts';
 import type { SimulationOptions } from '../../simulation/simulation-types.ts';
 import type { DiskSpeed } from '../../simulation/world/member-world.ts';
-import type { FrameVerdict } from '../../simulation/world/network.ts';
+import { type FrameVerdict, type NetworkConditions, NORMAL_NETWORK } from '../../simulation/world/network.ts';
 import { type CallOptions, checkRequest, runCall } from './cluster-calls.ts';
 import type { StoreInvariants } from './invariants.ts';
 import { exactChanges, getVoterIds } from './membership.ts';
 import { type StoreProtocolDefinition, type StoreRun, storeProtocol } from './protocol.ts';
+import type { ReplaceableMember } from './replacing-process.ts';
 import type { StoreOptions, StoreOutcome, StoreTypes } from './types.ts';
 
 const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
@@ -61,6 +67,31 @@ const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
   'members',
   'seed',
 );
+
+/** The short form of the network's conditions. */
+export interface LinkConditions {
+  /** How long each message travels, such as `'20ms'`. Default: a fraction of a millisecond. */
+  readonly delay?: SimulatedDuration | undefined;
+  /** The probability that a message is lost. Default: 0. */
+  readonly loss?: number | undefined;
+}
+
+const LINK_CONDITIONS = /* @__PURE__ */ fields<LinkConditions>({
+  delay: ANYTHING,
+  loss: /* @__PURE__ */ createValidator(
+    (value) => typeof value === 'number' && value >= 0 && value <= 1,
+    'a number from 0 to 1',
+  ),
+});
+
+function toNetworkConditions(conditions: LinkConditions): NetworkConditions {
+  const usage = "cluster.setNetworkConditions({ delay: '20ms', loss: 0.1 })";
+  checkArgument(LINK_CONDITIONS, conditions, 'conditions', usage);
+  const { delay, loss = 0 } = conditions;
+  const delayUs = delay === undefined ? null : toMicroseconds(delay, 'delay', usage);
+  const latency = delayUs === null ? null : ({ type: 'uniform', minUs: delayUs, maxUs: delayUs } as const);
+  return { ...NORMAL_NETWORK, latency, lossPerMillion: Math.round(loss * 1_000_000) };
+}
 
 /** The outcome of a request so far. */
 export type Outcome = { readonly type: 'pending' } | StoreOutcome;
@@ -111,6 +142,30 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
       if (status?.role === 'leader' && status.term > leader.term) leader = status;
     }
     return leader.id;
+  }
+
+  /** Explains the 0 that `leader` returns. */
+  override member(id: number): ReturnType<Simulation<StoreTypes>['member']> {
+    if (id !== 0) return super.member(id);
+    const message =
+      "There is no leader now, so leader() has returned 0. Let a majority elect one first, as with run('2s').";
+    throw new PolderError('InvalidArgument', message);
+  }
+
+  /** Lists the entries of a running member's log. */
+  log(member: number): LogRow<StoreCommand>[] {
+    const process = this.member(member).process as ReplaceableMember | null;
+    if (process === null)
+      throw new PolderError('InvalidArgument', `Member ${member} is down. Restart it to read its log.`);
+    return listLog(process.viewLog(), decodeStoreCommand);
+  }
+
+  /** Also takes `{ delay, loss }`, and `{}` for a healthy network. */
+  override setNetworkConditions(conditions: NetworkConditions | LinkConditions): void {
+    const isLongForm = Object.keys(conditions ?? {}).some((field) => field in NORMAL_NETWORK);
+    super.setNetworkConditions(
+      isLongForm ? (conditions as NetworkConditions) : toNetworkConditions(conditions as LinkConditions),
+    );
   }
 
   /** Writes at a member, and runs until it responds. A failure has a `code` and an `outcome`, as in the client. */

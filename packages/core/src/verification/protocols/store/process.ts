@@ -9,6 +9,7 @@ import {
   varint,
 } from '../../../consensus/codecs.ts';
 import type { LogProtocol } from '../../../consensus/log-protocol.ts';
+import type { LogView } from '../../../consensus/log-view.ts';
 import { REPLACEMENT_RULES } from '../../../consensus/replacement.ts';
 import type { Codec, MembershipChange, Outbox, Replica, ReplicaEvent } from '../../../consensus/replica.ts';
 import { RulesUpgrade } from '../../../consensus/rules-upgrade.ts';
@@ -235,6 +236,10 @@ export class StoreProcess<Message, Rules> extends SerializableState implements P
     const { member } = this.#environment;
     const stateMachineVersion = this.#stateMachine.rules?.agreed ?? 0;
     return { ...status, member, leads: status.role === 'leader', ready: status.registered, rules: stateMachineVersion };
+  }
+
+  viewLog(): LogView {
+    return this.#driver.viewLog();
   }
 
   stateBytes(): Uint8Array | null {

@@ -10,6 +10,7 @@ import { ByteReader, type ByteWriter } from '../../../base/bytes.ts';
 import { LOG_DAMAGE } from '../../../base/damage-codes.ts';
 import { PolderError } from '../../../base/error.ts';
 import { createFieldReader, createFieldWriter } from '../../../consensus/codecs.ts';
+import type { LogView } from '../../../consensus/log-view.ts';
 import { interpretNotice, type ReplacementRules, Replacements } from '../../../consensus/replacement.ts';
 import type { MembershipChange } from '../../../consensus/replica.ts';
 import type { DiskResult, World } from '../../../world/world.ts';
@@ -44,6 +45,7 @@ export function chooseRecovery(error: Error): 'restart' | 'wipe' | null {
 /** The wrapped process, which runs the consensus driver and serves clients under one member ID. */
 export interface ReplaceableMember extends Process<StoreStatus> {
   changeMembership(changes: readonly MembershipChange[]): void;
+  viewLog(): LogView;
   stateBytes(): Uint8Array | null;
 }
 
@@ -114,6 +116,10 @@ export class ReplacingProcess implements Process<StoreStatus> {
   status(): StoreStatus {
     const status = this.#member.status();
     return this.#isAwaitingId ? { ...status, ready: false } : status;
+  }
+
+  viewLog(): LogView {
+    return this.#member.viewLog();
   }
 
   stateBytes(): Uint8Array | null {

@@ -1,0 +1,24 @@
+import type { Entry, ReplicaStatus } from './replica.ts';
+
+/** What a member's log holds now. */
+export interface LogView {
+  /** The member for which this one has voted in its term, or whose ballot it has promised. 0 if there is none. */
+  readonly votedFor: number;
+  /** The last index whose entry a snapshot has replaced, or 0. */
+  readonly snapshotIndex: number;
+  /** `isProposal` is false for the entries that a leader creates itself. */
+  readonly entries: readonly (Omit<Entry, 'origin'> & { readonly isProposal: boolean; readonly committed: boolean })[];
+}
+
+/** `findEntry` returns undefined for a gap, which only Multi-Paxos has. */
+export function viewEntries(
+  { firstIndex, lastIndex, commitIndex }: ReplicaStatus,
+  votedFor: number,
+  findEntry: (index: number) => Entry | undefined,
+): LogView {
+  const held = Array.from({ length: lastIndex - firstIndex + 1 }, (_, offset) => findEntry(firstIndex + offset) ?? []);
+  const entries = held
+    .flat()
+    .map(({ origin, ...entry }) => ({ ...entry, isProposal: origin !== null, committed: entry.index <= commitIndex }));
+  return { votedFor, snapshotIndex: firstIndex - 1, entries };
+}

@@ -1,0 +1,78 @@
+/** What differs between a test cluster of the store and one of a user's state machine. */
+import type { inProcess } from '@polder/client';
+import { decodeStoreCommand, type StoreCommand } from '@polder/core/internal';
+import type { HostedMember } from '../../host/hosted-member.ts';
+import type { LocalNetwork } from '../../host/local-network.ts';
+import type { MemberEnvironment } from '../../host/options.ts';
+import { decodeEnvelope } from '../sessions/envelope.ts';
+import { commandCodec } from '../state-machine/codec/codec.ts';
+import { type Replicated, type ReplicatedOptions, startReplicated } from '../state-machine/replicated.ts';
+import { type Member, type MemberOptions, type MemberStatus, startMember } from './member.ts';
+
+export type StoreClusterClient = ReturnType<typeof inProcess>;
+export type MachineClusterClient<Command, Result, View> = Pick<
+  Replicated<Command, Result, View>,
+  'propose' | 'proposeAt' | 'read' | 'readLocal'
+>;
+
+export interface ClusterKind<Client, Command, Hosted extends HostedMember = HostedMember> {
+  start(options: MemberOptions & { readonly network: LocalNetwork }, environment: MemberEnvironment): Promise<Hosted>;
+  /** Both functions return the member's latest incarnation. `running` throws while it is down. */
+  createClient(members: { running(): Hosted; latest(): Hosted }): Client;
+  closeClient?(client: Client): Promise<void>;
+  /** Reads linearizably, and resolves with whether the member serves everything. */
+  probe(member: Hosted, signal: AbortSignal): Promise<boolean>;
+  getStatus(member: Hosted): MemberStatus;
+  readonly decode: (bytes: Uint8Array) => { readonly command: Command } | null;
+}
+
+export async function loadStoreKind(): Promise<ClusterKind<StoreClusterClient, StoreCommand, Member>> {
+  // Servers load this module too, and do not need the client.
+  const { inProcess } = await import('@polder/client');
+  return {
+    start: startMember,
+    createClient(members) {
+      const current = (): Required<Parameters<typeof inProcess>[0]> => members.running();
+      return inProcess({
+        propose: async (...input) => current().propose(...input),
+        read: async (...input) => current().read(...input),
+        watch: (...input) => current().watch(...input),
+        keepAlive: async (...input) => current().keepAlive(...input),
+        callRegisters: (...input) => members.latest().callRegisters(...input),
+      });
+    },
+    closeClient: (client) => client.close(),
+    probe: (member, signal) => member.get('probe', { signal }).then(() => member.registers.status().state === 'ready'),
+    getStatus: (member) => member.status(),
+    decode: decodeStoreCommand,
+  };
+}
+
+export function createMachineKind<Command, Result, State, View>({
+  codecs,
+}: Pick<ReplicatedOptions<Command, Result, State, View>, 'codecs'>): ClusterKind<
+  MachineClusterClient<Command, Result, View>,
+  Command,
+  Replicated<Command, Result, View>
+> {
+  const codec = commandCodec<Command>(codecs?.command);
+  return {
+    start: (options, environment) =>
+      startReplicated(options as ReplicatedOptions<Command, Result, State, View>, environment),
+    createClient: (members) => ({
+      propose: async (...input) => members.running().propose(...input),
+      proposeAt: async (...input) => members.running().proposeAt(...input),
+      read: async (query, options) => members.running().read(query, options),
+      readLocal: (query) => members.running().readLocal(query),
+    }),
+    probe: (member, signal) => member.read(() => true, { signal }),
+    getStatus(member) {
+      const { role, term, commitIndex, appliedIndex } = member.status();
+      return { role, term, commitIndex, appliedIndex, revision: appliedIndex };
+    },
+    decode(bytes) {
+      const envelope = decodeEnvelope(bytes);
+      return 'command' in envelope ? { command: codec.decode(envelope.command.slice()) } : null;
+    },
+  };
+}
