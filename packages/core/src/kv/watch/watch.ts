@@ -182,7 +182,9 @@ export class Watch {
     if (this.#search !== null && this.#search.through < nextRevision) this.#leaveSearch();
     this.#search ??= catchUpScans.join(this.range, nextRevision, recent.first - 1, stores);
     const search = this.#search;
-    if (!catchUpScans.advance(search, stores, limits.searched)) return this.#report([], this.#reportedRevision);
+    // A shared scan can also be truncated in this very step. Reporting its end would move the watch backwards.
+    if (!catchUpScans.advance(search, stores, limits.searched) || search.through < nextRevision)
+      return this.#report([], this.#reportedRevision);
     const batch = this.#reportVersions(
       catchUpScans.versions(search, stores, nextRevision),
       search.through,

@@ -562,3 +562,22 @@ it('each watch gets every change of its keys once and in order, or a compaction 
     { numRuns: 200 },
   );
 });
+
+it('a watch repeats nothing when a scan that it shares is truncated in its last step', () => {
+  const puts = (prefix: string) => Array.from({ length: 60 }, (_, index) => put(`${prefix}${index}`, 'v'));
+  for (const searched of [50, 70, 90, 110]) {
+    for (const each of [30, 40, 50]) {
+      machine = new KvStateMachine();
+      const limits = { ...SMALL_LIMITS, piece: { ...SMALL_LIMITS.piece, searched }, places: { all: each, each } };
+      const watches = new Watches(machine, limits);
+      const ahead = watches.open({ keys: ALL_KEYS }, () => {});
+      apply(...puts('a'));
+      watches.observe();
+      expect(readAll(ahead)).toHaveLength(60);
+      apply(...puts('b'));
+      watches.observe();
+      watches.open({ keys: ALL_KEYS, fromRevision: 2 }, () => {}).read();
+      expect(readAll(ahead), JSON.stringify(limits)).toEqual(puts('b').map((_, index) => `${62 + index} b${index}=v`));
+    }
+  }
+});
