@@ -10,14 +10,19 @@ type RaftSettings = Settings<ClusterOptions> & { readonly consensus?: 'raft' };
 type PaxosSettings = Settings<PaxosClusterOptions> & { readonly consensus: 'paxos' };
 
 /**
- * Creates a simulated cluster in one line: `cluster(5, { seed: 7 })`.
+ * Creates a simulated Multi-Paxos cluster: `cluster(5, { consensus: 'paxos' })`.
  *
  * @param members Number of members, from 1 to 31. Their IDs are 1 to n.
- * @param options The seed (default: 1), the protocol (default: Raft), the network's delay and loss, and the members'
- * timing, storage and snapshot settings.
+ * @param options The protocol, and the same settings as for Raft.
  */
 export function cluster(members: number, options: PaxosSettings): PaxosCluster;
-/** Creates a simulated Raft cluster. */
+/**
+ * Creates a simulated Raft cluster in one line: `cluster(5, { seed: 7 })`.
+ *
+ * @param members Number of members, from 1 to 31. Their IDs are 1 to n.
+ * @param options The seed (default: 1), the network's delay and loss, and the members' timing, storage and snapshot
+ * settings.
+ */
 export function cluster(members: number, options?: RaftSettings): SimulatedCluster;
 export function cluster(members: number, options: RaftSettings | PaxosSettings = {}): SimulatedCluster | PaxosCluster {
   const usage = 'cluster(5, { seed: 7 })';
