@@ -11,6 +11,6 @@ export { CongestionWindow, type DelaySample } from './consensus/congestion-windo
 export type { LogView } from './consensus/log-view.ts';
 export type { ProposalWindow } from './consensus/proposal-window.ts';
 export { DEFAULT_TIMING } from './consensus/timing.ts';
-export { decodeStoreCommand, type LogRow, listLog, type StoreCommand } from './driver/log-listing.ts';
+export { type LogRow, listLog } from './driver/log-listing.ts';
 export { PART_FILE } from './driver/own-snapshots.ts';
 export { INCOMING_FILE } from './driver/snapshot-install.ts';

@@ -6,8 +6,12 @@ export interface LogView {
   readonly votedFor: number;
   /** The last index whose entry a snapshot has replaced, or 0. */
   readonly snapshotIndex: number;
+  readonly lastIndex: number;
   /** `isProposal` is false for the entries that a leader creates itself. */
-  readonly entries: readonly (Omit<Entry, 'origin'> & { readonly isProposal: boolean; readonly committed: boolean })[];
+  readonly listEntries: () => readonly (Omit<Entry, 'origin'> & {
+    readonly isProposal: boolean;
+    readonly committed: boolean;
+  })[];
 }
 
 /** `findEntry` returns undefined for a gap, which only Multi-Paxos has. */
@@ -16,9 +20,13 @@ export function viewEntries(
   votedFor: number,
   findEntry: (index: number) => Entry | undefined,
 ): LogView {
-  const held = Array.from({ length: lastIndex - firstIndex + 1 }, (_, offset) => findEntry(firstIndex + offset) ?? []);
-  const entries = held
-    .flat()
-    .map(({ origin, ...entry }) => ({ ...entry, isProposal: origin !== null, committed: entry.index <= commitIndex }));
-  return { votedFor, snapshotIndex: firstIndex - 1, entries };
+  const listEntries = () =>
+    Array.from({ length: lastIndex - firstIndex + 1 }, (_, offset) => findEntry(firstIndex + offset) ?? [])
+      .flat()
+      .map(({ origin, ...entry }) => ({
+        ...entry,
+        isProposal: origin !== null,
+        committed: entry.index <= commitIndex,
+      }));
+  return { votedFor, snapshotIndex: firstIndex - 1, lastIndex, listEntries };
 }

@@ -348,7 +348,7 @@ export interface Replica<Message> {
   /** The time at which the replica needs the next `tick`. */
   deadlineUs(): number;
   status(): ReplicaStatus;
-  /** Returns the log for people to read. It takes time in proportion to the log's length. */
+  /** Returns the log for people to read. */
   viewLog?(): LogView;
   save(writer: ByteWriter): void;
   load(reader: ByteReader): void;

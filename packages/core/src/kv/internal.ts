@@ -1,4 +1,5 @@
-/** What the server's search needs from the store. These names are not public, and may change in any release. */
+/** What the server needs from the store. These names are not public, and may change in any release. */
 export { readTransaction, writeTransaction } from './engine.ts';
 export { MemoryEngine } from './memory-engine.ts';
+export { decodeStoreCommand, type StoreCommand } from './readable-command.ts';
 export { WATCH_LIMITS } from './watch/watches.ts';

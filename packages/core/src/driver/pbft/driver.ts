@@ -248,7 +248,12 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
         .flatMap(({ operation }) => decodeCommandBatch(operation)?.commands ?? [])
         .map(({ command }) => ({ index: sequence, term: view, isProposal: true, command, committed })),
     );
-    return { votedFor: 0, snapshotIndex, entries };
+    return {
+      votedFor: 0,
+      snapshotIndex,
+      lastIndex: entries.at(-1)?.index ?? snapshotIndex,
+      listEntries: () => entries,
+    };
   }
 
   status(): DriverStatus {

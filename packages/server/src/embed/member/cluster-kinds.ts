@@ -1,6 +1,6 @@
 /** What differs between a test cluster of the store and one of a user's state machine. */
 import type { inProcess } from '@polder/client';
-import { decodeStoreCommand, type StoreCommand } from '@polder/core/internal';
+import { decodeStoreCommand, type StoreCommand } from '@polder/core/kv/internal';
 import type { HostedMember } from '../../host/hosted-member.ts';
 import type { LocalNetwork } from '../../host/local-network.ts';
 import type { MemberEnvironment } from '../../host/options.ts';

@@ -1,6 +1,7 @@
 /** A whole cluster inside one process, without ports or files, for learning and for tests. */
 import { PolderError } from '@polder/core';
-import { type LogRow, listLog, type StoreCommand } from '@polder/core/internal';
+import { type LogRow, listLog } from '@polder/core/internal';
+import type { StoreCommand } from '@polder/core/kv/internal';
 import { ANYTHING, checkArgument, createValidator, DURATION, fields, WAIT_OPTIONS } from '../../base/arguments.ts';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { toMs } from '../../base/duration.ts';
@@ -98,10 +99,13 @@ export function startCluster<Command, Result, State, View>(
  * @param options The number of members, the settings that they share, and the limits of the wait for their start.
  */
 export function startCluster(options?: ClusterOptions): Promise<Cluster>;
-export async function startCluster(options: ClusterOptions = {}): Promise<Cluster<unknown, unknown>> {
+export async function startCluster(
+  options: ClusterOptions & { readonly stateMachine?: unknown } = {},
+): Promise<Cluster<unknown, unknown>> {
   checkArgument(OPTIONS, options, 'options', 'startCluster({ members: 5 })');
-  const kind = 'stateMachine' in options ? createMachineKind(options as never) : await loadStoreKind();
-  return Cluster.start<unknown, unknown>(kind, options);
+  const { stateMachine, ...storeOptions } = options;
+  if (stateMachine === undefined) return Cluster.start(await loadStoreKind(), storeOptions);
+  return Cluster.start(createMachineKind(options as never), options);
 }
 
 export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implements AsyncDisposable {
@@ -161,8 +165,7 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
       const status = this.#kind.getStatus(member);
       const log = member[VIEW_LOG]();
       const votedFor = this.names[log.votedFor - 1] ?? null;
-      const logLength = log.entries.at(-1)?.index ?? log.snapshotIndex;
-      return { name, ...status, role: isDown ? 'down' : status.role, votedFor, logLength };
+      return { name, ...status, role: isDown ? 'down' : status.role, votedFor, logLength: log.lastIndex };
     });
   }
 
