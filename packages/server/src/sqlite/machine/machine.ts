@@ -143,6 +143,9 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     const stored = this.#committedState === null ? null : decodeState(this.#committedState);
     const path = join(directory, REPLICA_FILE);
     if (!existsSync(path)) await replaceFile(path, createEmptyDatabase());
+    // An earlier process may have stopped because a WAL's sync had failed. The checks below see the rewritten bytes.
+    for (const wal of [REPLICA_FILE, LEGACY_FILE].map((name) => join(directory, `${name}-wal`)))
+      if (existsSync(wal)) await rewriteInPlace(wal);
     const replica = await Replica.open(path, (error) => this.#onDamage(error));
     this.#components.replica = replica;
     const fileSequence = this.#openReader(path);
@@ -152,9 +155,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     if (stored !== null && stored.spool !== null) await this.batches.recover(stored.spool);
     if (existsSync(join(directory, LEGACY_FILE))) this.legacy = new LegacyDatabase(join(directory, LEGACY_FILE));
     // Sync everything: data left by an earlier process counts as durable from now on, and SQLite has just created the
-    // WAL file. That process may have stopped because a WAL's sync had failed.
-    for (const wal of [REPLICA_FILE, LEGACY_FILE].map((name) => join(directory, `${name}-wal`)))
-      if (existsSync(wal)) await rewriteInPlace(wal);
+    // WAL file.
     await Promise.all([replica.sync(), this.legacy?.sync(), syncDirectory(directory)]);
     this.#usesPages = stored?.usesPages ?? false;
     this.#durableSequence = state.sequence;

@@ -79,6 +79,9 @@ type Append = Extract<DiskOperation, { type: 'append' }>;
 type Sync = Extract<DiskOperation, { type: 'sync' }>;
 type Failure = Extract<DiskResult, { type: 'error' }>;
 
+const NO_OVERWRITE =
+  'This fileSystem has no method overwrite, so a restart after a failed sync can damage the log. Add that of realFileSystem.';
+
 export class FileDisk implements Disk {
   /** The disk keeps no reference to appended bytes after the append completes, so the caller may reuse them. */
   readonly releasesBytes = true;
@@ -408,8 +411,10 @@ export class FileDisk implements Disk {
 
   async #sync({ file: name, rewrite }: Sync): Promise<DiskResult> {
     const handle = this.#handles.get(name) ?? (await this.#open(name, 'existing'));
-    if (rewrite !== undefined)
+    if (rewrite !== undefined) {
+      if (this.#fileSystem.overwrite === undefined) process.emitWarning(NO_OVERWRITE, { code: 'NoOverwrite' });
       await this.#retry(async () => this.#fileSystem.overwrite?.(this.#path(name), rewrite.bytes, rewrite.offset));
+    }
     await handle.file.datasync();
     handle.isDirty = false;
     return { type: 'done' };
