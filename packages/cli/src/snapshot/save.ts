@@ -27,10 +27,10 @@ export async function saveSnapshot(
   member: string | undefined,
   terminal: Terminal,
 ): Promise<void> {
-  const { name, url } = await chooseSource(cluster, member);
+  const { name, url, isLeaderless = false } = await chooseSource(cluster, member);
   try {
     await withTemporaryFile(file, async (tempPath) => {
-      const { sha256, mayBeStale } = await download(url, tempPath);
+      const { sha256, mayBeStale = isLeaderless } = await download(url, tempPath);
       const { revision, keys, fileBytes, registers } = await inspectSnapshot(tempPath);
       await rename(tempPath, file);
       await syncDirectory(dirname(file));
@@ -48,7 +48,13 @@ export async function saveSnapshot(
   }
 }
 
-async function chooseSource(cluster: LocatedCluster, name: string | undefined): Promise<{ name: string; url: string }> {
+interface Source {
+  readonly name: string;
+  readonly url: string;
+  readonly isLeaderless?: boolean;
+}
+
+async function chooseSource(cluster: LocatedCluster, name: string | undefined): Promise<Source> {
   if (name === undefined) return findLeader(cluster);
   const isNamed = (member: { name: string }): boolean => member.name === name;
   const { members } = cluster.members.some(isNamed) ? cluster : await withMemberNames(cluster, [name]);
@@ -62,10 +68,10 @@ async function chooseSource(cluster: LocatedCluster, name: string | undefined): 
  * Polls while any member responds, because a busy leader either comes back or is replaced in an election. Without a
  * leader, returns the member that has applied the most.
  */
-async function findLeader(cluster: LocatedCluster): Promise<{ name: string; url: string }> {
+async function findLeader(cluster: LocatedCluster): Promise<Source> {
   let timeoutMs = cluster.timeoutMs ?? DEFAULT_TIMEOUT_MS;
   const deadlineMs = performance.now() + timeoutMs;
-  let newest: { member: { name: string; url: string }; applied: number } | undefined;
+  let newest: { member: Source; applied: number } | undefined;
   while (timeoutMs > 0) {
     const { responses } = await probeMembers({ ...cluster, timeoutMs }, fetchStatus, UNTIL_LEADER);
     const leader = cluster.members[responses.findIndex(isLeader)];
@@ -78,13 +84,14 @@ async function findLeader(cluster: LocatedCluster): Promise<{ name: string; url:
     await sleep(POLL_MS);
     timeoutMs = deadlineMs - performance.now();
   }
-  if (newest !== undefined) return newest.member;
+  if (newest !== undefined) return { ...newest.member, isLeaderless: true };
   throw new CommandError(ExitCode.noCluster, 'No member answers, so no backup was made. Run "polder status".');
 }
 
 interface Download {
   readonly sha256: string;
-  readonly mayBeStale: boolean;
+  /** Members up to 0.6.0 do not tell. */
+  readonly mayBeStale: boolean | undefined;
 }
 
 /** Downloads the snapshot with an idle timeout. */
@@ -139,5 +146,6 @@ async function streamToFile(
   } finally {
     await handle.close();
   }
-  return { sha256: hash.digest('hex'), mayBeStale: response.headers.get('polder-linearizable') === 'false' };
+  const linearizable = response.headers.get('polder-linearizable');
+  return { sha256: hash.digest('hex'), mayBeStale: linearizable === null ? undefined : linearizable === 'false' };
 }
