@@ -7,7 +7,7 @@ import { MembershipSynchronizer } from '../../registers/membership-synchronizer.
 import { FileDisk } from '../../storage/disk/file-disk.ts';
 import { HashExchange } from '../../store/integrity/hash-exchange.ts';
 import { FailureDetector } from '../../transport/keep-alive.ts';
-import { wrapMethod } from './guarantee-probes.ts';
+import { wrapMethod } from './wrap-method.ts';
 
 export const BUGS = {
   'takes any notice for its admission'() {

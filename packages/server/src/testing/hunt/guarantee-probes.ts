@@ -6,20 +6,13 @@ import { Host } from '../../host/host.ts';
 import { Requests } from '../../host/requests.ts';
 import { LeaseKeeper } from '../../store/lease/lease-keeper.ts';
 import { oracle } from './current-oracle.ts';
+import { wrapMethod } from './wrap-method.ts';
 
 /**
  * The latest member of this process: its data directory, its id, its driver, and its host once it has started.
  * `onExpiry` is called when it decides to revoke a lease.
  */
 export const probed = {};
-
-/** Replaces a method. `around` gets a function that calls the original, and then the arguments. */
-export function wrapMethod(target, name, around) {
-  const original = target[name];
-  target[name] = function (...args) {
-    return around.call(this, () => original.apply(this, args), ...args);
-  };
-}
 
 /** `machine` is this process's number in the simulation. */
 export function installProbes(machine) {

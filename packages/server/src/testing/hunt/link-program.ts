@@ -3,9 +3,10 @@ import { inProcess } from '@polder/client';
 import { startMember } from '../../embed/member/member.ts';
 import { Relay } from '../../transport/tunnels/relay.ts';
 import { oracle } from './current-oracle.ts';
-import { installProbes, probed, wrapMethod } from './guarantee-probes.ts';
+import { installProbes, probed } from './guarantee-probes.ts';
 import { PEER_PORT } from './hosts.ts';
 import { serveOperations } from './operation-server.ts';
+import { wrapMethod } from './wrap-method.ts';
 
 const LIMIT = { timeout: 3_000 };
 const STRONG = { level: 'strong', ...LIMIT };

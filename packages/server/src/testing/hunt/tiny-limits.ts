@@ -3,7 +3,7 @@ import { WATCH_LIMITS } from '@polder/core/kv/internal';
 import { REGISTER_LIMITS } from '@polder/core/registers';
 import { ServerStream } from '../../api/grpc/http2/stream.ts';
 import { oracle } from './current-oracle.ts';
-import { wrapMethod } from './guarantee-probes.ts';
+import { wrapMethod } from './wrap-method.ts';
 
 const drawCount = (max) => 1 + oracle.draw(max);
 

@@ -7,6 +7,7 @@ import { realFileSystem } from '../../storage/disk/file-system.ts';
 import { Peer } from '../../transport/peer.ts';
 import { oracle as meter } from '../hunt/current-oracle.ts';
 import { CLIENT_PORT, PEER_PORT } from '../hunt/hosts.ts';
+import { wrapMethod } from '../hunt/wrap-method.ts';
 import { WORKLOADS } from './workloads.ts';
 
 /** The members use this time to agree on their rules, and to start their registers. */
@@ -16,11 +17,10 @@ const machine = Number(process.env.MEMBER);
 const { memberCount, contact, clientMachine, work } = meter.config;
 
 function countCalls(target, method, count) {
-  const original = target[method];
-  target[method] = function (...args) {
+  wrapMethod(target, method, (call) => {
     meter.counts[count]++;
-    return original.apply(this, args);
-  };
+    return call();
+  });
 }
 
 async function open(path, mode) {
