@@ -67,12 +67,12 @@ function commitCheckoutTo(repository: string): void {
 }
 
 describe.runIf(canIsolateNetwork)('the README', () => {
-  // The installation page begins with `npm ci` in the clone, which the README has already run.
+  // Several lines begin with `npm ci` in the clone. Each would build everything again, so only the first runs.
   const steps = [
     ...readSteps('README.md'),
-    ...readSteps('docs/start/install.md').slice(1),
+    ...readSteps('docs/start/install.md'),
     ...readSteps('docs/start/first-cluster.md'),
-  ];
+  ].filter((step, index) => index === 0 || !('command' in step) || step.command !== 'npm ci');
   const gitInstallIndex = steps.findIndex((step) => 'command' in step && step.command.includes('git+'));
   // The first installation runs every step. The others start a cluster, and run the samples that import the packages.
   const stepsAfterInstall = steps
