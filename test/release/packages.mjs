@@ -8,6 +8,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { pack } from '../../scripts/pack.ts';
 import { readRepository } from '../../scripts/repository.ts';
 import { install } from './install.mjs';
+import { checkLoaders, LOADERS } from './loaders.mjs';
 
 const nodePackages = process.argv.length > 2 ? process.argv.slice(2) : ['this'];
 // TypeScript 5 still supports the `node10` module resolution that CommonJS projects, such as NestJS apps, use.
@@ -340,10 +341,11 @@ for (const nodePackage of nodePackages) {
 }
 
 const { devDependencies } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
-install(project, ...['drizzle-orm', 'kysely'].map((name) => `${name}@${devDependencies[name]}`));
+install(project, ...LOADERS, ...['drizzle-orm', 'kysely'].map((name) => `${name}@${devDependencies[name]}`));
 writeFileSync(join(project, 'orms.ts'), ormScript);
 // Drizzle's declarations refer to the drivers of other databases, which are not installed.
 const ormOptions = { ...baseCompilerOptions, noEmit: false, skipLibCheck: true, types: ['node'] };
 writeFileSync(join(project, 'tsconfig.orms.json'), JSON.stringify({ compilerOptions: ormOptions, files: ['orms.ts'] }));
 compile(compiler, 'tsconfig.orms.json');
 process.stdout.write(execute(process.execPath, ['orms.js'], { cwd: project }));
+checkLoaders(project, execute);

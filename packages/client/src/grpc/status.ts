@@ -1,3 +1,5 @@
+import { brandClass } from '../support/brand.ts';
+
 /** The gRPC status codes that Polder uses (gRPC's `statuscodes.md`). */
 export const GrpcCode = {
   ok: 0,
@@ -49,6 +51,10 @@ export class GrpcError extends Error {
     this.neverSent = options?.neverSent ?? false;
     this.mayBeCertificateRejection = options?.mayBeUntrusted ?? false;
     this.details = options?.details ?? [];
+  }
+
+  static {
+    brandClass(this, 'GrpcError');
   }
 }
 

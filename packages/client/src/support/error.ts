@@ -1,3 +1,5 @@
+import { brandClass } from './brand.ts';
+
 export type ErrorCode =
   | 'NoAnswer'
   | 'NoLeader'
@@ -60,6 +62,10 @@ export class ClientError extends Error {
     if (from !== undefined) Object.assign(this, { from });
     if (endpoints !== undefined) Object.assign(this, { endpoints });
     if (isContended) Object.assign(this, { isContended });
+  }
+
+  static {
+    brandClass(this, 'ClientError');
   }
 }
 

@@ -1,6 +1,12 @@
+import { brandClass } from './brand.ts';
+
 /** Reports a bug in Polder. The member must stop, because its state may be wrong. */
 export class AssertionError extends Error {
   override readonly name = 'AssertionError';
+
+  static {
+    brandClass(this, 'AssertionError');
+  }
 }
 
 /**

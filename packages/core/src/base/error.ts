@@ -1,3 +1,5 @@
+import { brandClass } from './brand.ts';
+
 /** An operational error, as opposed to a bug. Programs may rely on `code`. The message says what to do. */
 export class PolderError extends Error {
   override readonly name: string = 'PolderError';
@@ -6,5 +8,9 @@ export class PolderError extends Error {
   constructor(code: string, message: string, options?: { cause?: unknown }) {
     super(message, options);
     this.code = code;
+  }
+
+  static {
+    brandClass(this, 'PolderError');
   }
 }

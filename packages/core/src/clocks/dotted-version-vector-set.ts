@@ -9,6 +9,7 @@
  */
 import { checkArgument, createValidator, invalidArgument } from '../base/argument-checks.ts';
 import { assert } from '../base/assert.ts';
+import { brandClass } from '../base/brand.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { checkMemberId } from './member-id.ts';
@@ -70,7 +71,7 @@ export class DottedVersionVectorSet<Value> {
   /** Merges two replicas. A value is dropped only if one of the replicas knows that it was superseded. */
   sync(other: DottedVersionVectorSet<Value>): DottedVersionVectorSet<Value> {
     checkArgument(SET_VALIDATOR, other, 'other', 'set.sync(other)');
-    return new DottedVersionVectorSet(mergeSortedEntries(this.#entries, other.#entries, syncEntries));
+    return new DottedVersionVectorSet(mergeSortedEntries(this.#entries, other.toJSON(), syncEntries));
   }
 
   /** Returns the set without the values that `context` covers. The result's version vector includes `context`. */
@@ -83,7 +84,7 @@ export class DottedVersionVectorSet<Value> {
   /** Whether this set knows everything in `other`, so that merging would change nothing. */
   includes(other: DottedVersionVectorSet<Value>): boolean {
     checkArgument(SET_VALIDATOR, other, 'other', 'set.includes(other)');
-    return other.#entries.every(({ id, count, values }) => {
+    return other.toJSON().every(({ id, count, values }) => {
       const ownEntry = this.#getEntry(id);
       return ownEntry.count >= count && ownEntry.count - ownEntry.values.length >= count - values.length;
     });
@@ -144,8 +145,17 @@ export class DottedVersionVectorSet<Value> {
     return new DottedVersionVectorSet(entries);
   }
 
+  /** Returns each id with its highest counter and its values, newest first. */
+  toJSON(): readonly Entry<Value>[] {
+    return this.#entries;
+  }
+
   #getEntry(id: string): Entry<Value> {
     return this.#entries.find((entry) => entry.id === id) ?? { id, count: 0, values: [] };
+  }
+
+  static {
+    brandClass(this, 'DottedVersionVectorSet');
   }
 }
 

@@ -11,6 +11,7 @@ import {
   objectWith,
   STRING,
 } from '../base/argument-checks.ts';
+import { brandClass } from '../base/brand.ts';
 import { PolderError } from '../base/error.ts';
 import { checkMemberId } from './member-id.ts';
 import { Membership } from './membership.ts';
@@ -142,7 +143,8 @@ export class VectorClock {
   /** Returns the element-wise maximum of the two clocks. Throws `ClockLimit`. */
   merge(other: VectorClock): VectorClock;
   merge(other: VectorClock, extra?: unknown): VectorClock {
-    if (extra instanceof VectorClock) throw invalidArgument('merge takes one clock', 'clock.merge(a).merge(b)');
+    if (extra !== undefined && extra instanceof VectorClock)
+      throw invalidArgument('merge takes one clock', 'clock.merge(a).merge(b)');
     if (!this.#sharesMembership(other)) return this.#mergeSlow(other);
     const mine = this.slotCounts;
     const theirs = other.slotCounts;
@@ -195,7 +197,9 @@ export class VectorClock {
   }
 
   #sharesMembership(other: VectorClock): boolean {
-    if (!(other instanceof VectorClock)) {
+    if (typeof other !== 'object' || other === null || !(#membership in other)) {
+      // A clock of another copy of this module takes the slow paths, which read only its public members.
+      if ((other as unknown) instanceof VectorClock) return false;
       const usage = 'clock.compare(other) or clock.merge(other); VectorClock.fromJson({ alice: 2 }) converts an object';
       throw invalidArgument(`other must be a VectorClock, but is ${describeArgument(other)}`, usage);
     }
@@ -207,7 +211,7 @@ export class VectorClock {
 
   #compareSlow(other: VectorClock): Causality {
     const mine = this.#membership.ids;
-    const theirs = other.#membership.ids;
+    const theirs = other.ids;
     let hasLowerCount = false;
     let hasHigherCount = false;
     let i = 0;
@@ -233,7 +237,7 @@ export class VectorClock {
 
   #mergeSlow(other: VectorClock): VectorClock {
     const [larger, smaller] = this.size >= other.size ? [this, other] : [other, this];
-    const fastResult = larger.#tryMergeSubset(smaller);
+    const fastResult = #membership in larger ? larger.#tryMergeSubset(smaller) : null;
     if (fastResult !== null) return fastResult;
     const merged = new Map(this.entries());
     for (const [id, count] of other.entries()) merged.set(id, Math.max(merged.get(id) ?? 0, count));
@@ -246,7 +250,7 @@ export class VectorClock {
    */
   #tryMergeSubset(smaller: VectorClock): VectorClock | null {
     const ids = this.#membership.ids;
-    const subsetIds = smaller.#membership.ids;
+    const subsetIds = smaller.ids;
     let counts: number[] | null = null;
     let slot = 0;
     for (let i = 0; i < subsetIds.length; i++, slot++) {
@@ -257,6 +261,10 @@ export class VectorClock {
       counts[slot] = count;
     }
     return counts === null ? this : new VectorClock(this.#membership, counts);
+  }
+
+  static {
+    brandClass(this, 'VectorClock');
   }
 }
 

@@ -1,6 +1,7 @@
 /** The errors thrown by a member's operations. `outcome` says whether the operation may have taken effect. */
 import type { Rejection } from '@polder/core';
 import { PolderError } from '@polder/core/base';
+import { brandClass } from '@polder/core/internal';
 import type { MemberAddresses } from './member-addresses.ts';
 
 /**
@@ -17,6 +18,10 @@ export class OperationError extends PolderError {
     super(code, message, options);
     this.outcome = outcome;
   }
+
+  static {
+    brandClass(this, 'OperationError');
+  }
 }
 
 /** This member is not the leader, and nothing was changed (code `NotLeader`). Retry at `leader`, if it is known. */
@@ -28,6 +33,10 @@ export class NotLeaderError extends OperationError {
     const advice = leader === null ? 'No leader is known yet. Try again soon.' : `Ask the leader, ${leader.name}.`;
     super('NotLeader', 'notApplied', `This member is not the leader, so nothing was changed. ${advice}`);
     this.leader = leader;
+  }
+
+  static {
+    brandClass(this, 'NotLeaderError');
   }
 }
 
@@ -121,6 +130,11 @@ export function invalidTargetError(code: string, problem: string): OperationErro
   return new OperationError(code, 'notApplied', `${problem}. Name another member that is running.`);
 }
 
+/** Also accepts an error of another realm. Under Jest, all of Node's own errors are such. */
+export function isError(value: unknown): value is Error {
+  return value instanceof Error || Object.prototype.toString.call(value) === '[object Error]';
+}
+
 export function asError(error: unknown): Error {
-  return error instanceof Error ? error : new Error(String(error));
+  return isError(error) ? error : new Error(String(error));
 }

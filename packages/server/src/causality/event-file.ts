@@ -1,6 +1,7 @@
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { PolderError } from '@polder/core';
 import { formatShiViz, type LoggedEvent, shiVizHeader } from '@polder/core/clocks';
+import { isError } from '../base/errors.ts';
 
 /**
  * Writes the event log of one process as a ShiViz file. Writes are synchronous, so that a peer's vector clock never
@@ -19,7 +20,7 @@ export class EventFile {
       // Events contain key names, which may be confidential.
       this.#descriptor = openSync(path, 'wx', 0o600);
     } catch (cause) {
-      if (!(cause instanceof Error && 'code' in cause && cause.code === 'EEXIST')) throw cause;
+      if (!(isError(cause) && 'code' in cause && cause.code === 'EEXIST')) throw cause;
       const message = `${path} already exists from an earlier start. Use another file, and another process name such as orders#2.`;
       throw new PolderError('EventLogExists', message, { cause });
     }

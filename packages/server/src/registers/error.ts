@@ -1,4 +1,6 @@
 /** The errors of operations on registers. */
+
+import { brandClass } from '@polder/core/internal';
 import type { FailureCode } from '@polder/core/registers';
 import { type ErrorOutcome, OperationError } from '../base/errors.ts';
 
@@ -33,6 +35,10 @@ export class RegisterError extends OperationError {
     this.reached = reached;
     this.tag = tag;
     this.reason = reason;
+  }
+
+  static {
+    brandClass(this, 'RegisterError');
   }
 }
 

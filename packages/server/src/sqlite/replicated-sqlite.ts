@@ -71,9 +71,9 @@ export interface SqliteReadOptions extends CallOptions {
 }
 
 /** The keys of the methods for the ORM adapters. */
-export const RUN_TRANSACTION = Symbol('runTransaction');
-export const MIGRATE_LIST = Symbol('migrateList');
-export const MIGRATE_FOLDER = Symbol('migrateFolder');
+export const RUN_TRANSACTION = Symbol.for('polder.runTransaction');
+export const MIGRATE_LIST = Symbol.for('polder.migrateList');
+export const MIGRATE_FOLDER = Symbol.for('polder.migrateFolder');
 
 const QUERY_TIMEOUT_MS = 60_000;
 const BACKUP_TIMEOUT_MS = 3_600_000;

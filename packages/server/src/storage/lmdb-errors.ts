@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import { type DiskResult, PolderError } from '@polder/core';
 import { explainSystemError } from '@polder/core/internal';
 import { corruptStoreError, isCorruptStore } from '@polder/core/kv';
-import { abortError, OperationError } from '../base/errors.ts';
+import { abortError, isError, OperationError } from '../base/errors.ts';
 import { classifyError, fatalSystemError, toStoreFailure } from '../base/system-errors.ts';
 import { readDiskSpace } from './disk/free-space.ts';
 
@@ -88,8 +88,7 @@ export async function translateOpenError(path: string, error: unknown): Promise<
 /** Maps an LMDB error that indicates corruption to `CorruptStore`, and returns any other error unchanged. */
 export function translateReadError(path: string, error: unknown): unknown {
   const isCorruption =
-    error instanceof Error &&
-    (MDB_CORRUPTION_CODES.includes(numericCode(error)) || error.message.startsWith(INVALID_KEY_SIZE));
+    isError(error) && (MDB_CORRUPTION_CODES.includes(numericCode(error)) || error.message.startsWith(INVALID_KEY_SIZE));
   return isCorruption ? corruptStoreError(path, `LMDB reports "${error.message}"`, error) : error;
 }
 
@@ -146,12 +145,12 @@ export const FOREIGN_STORE_ADVICE = 'Move it elsewhere, and start the member fro
 
 /** Returns the underlying error. For a failed commit, the LMDB library delivers it later, through `commitError`. */
 export async function resolveCause(error: unknown): Promise<Error> {
-  if (!(error instanceof Error)) return new Error(String(error));
+  if (!isError(error)) return new Error(String(error));
   if (!('commitError' in error)) return error;
   try {
     await error.commitError;
   } catch (cause) {
-    if (cause instanceof Error) return cause;
+    if (isError(cause)) return cause;
   }
   return error;
 }

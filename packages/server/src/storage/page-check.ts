@@ -12,6 +12,7 @@ import { type FileHandle, open, readFile, rm, writeFile } from 'node:fs/promises
 import { basename, dirname, join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
+import { isError } from '../base/errors.ts';
 import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';
 import { FILE_MODE } from './disk/file-system.ts';
 import { checkSpaceForNewStore } from './lmdb-errors.ts';
@@ -51,8 +52,7 @@ export class PageCheck {
     try {
       file = await open(this.#path, 'r');
     } catch (error) {
-      if (error instanceof Error && 'code' in error && error.code === 'ENOENT')
-        return checkSpaceForNewStore(this.#path);
+      if (isError(error) && 'code' in error && error.code === 'ENOENT') return checkSpaceForNewStore(this.#path);
       throw error;
     }
     try {

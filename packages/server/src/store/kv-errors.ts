@@ -1,3 +1,4 @@
+import { brandClass } from '@polder/core/internal';
 import {
   checkKvRequest,
   KV_ERRORS,
@@ -19,6 +20,10 @@ export class KvError extends OperationError {
   constructor(reason: KvErrorCode) {
     super(`${reason.charAt(0).toUpperCase()}${reason.slice(1)}`, 'notApplied', KV_ERRORS[reason].text);
     this.reason = reason;
+  }
+
+  static {
+    brandClass(this, 'KvError');
   }
 }
 

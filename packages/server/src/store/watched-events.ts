@@ -1,3 +1,4 @@
+import { brandClass } from '@polder/core/internal';
 import type { Watch, WatchEvent, WatchOptions } from '@polder/core/kv';
 import { deepClone } from '../base/deep-clone.ts';
 import { OperationError, stoppingError } from '../base/errors.ts';
@@ -14,6 +15,10 @@ export class CompactedError extends OperationError {
     const message = `The next events were compacted. Read the current keys, then watch from revision ${fromRevision}.`;
     super('Compacted', 'notApplied', message);
     this.fromRevision = fromRevision;
+  }
+
+  static {
+    brandClass(this, 'CompactedError');
   }
 }
 

@@ -1,3 +1,5 @@
+import { brandClass } from '@polder/core/internal';
+
 /** Maelstrom's message bodies and error codes. */
 
 /** A message without its sender and receiver. */
@@ -44,5 +46,9 @@ export class RpcError extends Error {
     super(text);
     this.code = code;
     this.ask = redirectTo;
+  }
+
+  static {
+    brandClass(this, 'RpcError');
   }
 }

@@ -1,4 +1,6 @@
 /** The errors that end a run early: an invariant violation, a bug in the scenario, or a crash of a member. */
+
+import { brandClass } from '../../base/brand.ts';
 import { PolderError } from '../../base/error.ts';
 import type { Activity, ViolationDetails } from './protocol.ts';
 
@@ -19,6 +21,10 @@ export class Violation extends Error {
     this.atUs = atUs;
     this.details = details;
   }
+
+  static {
+    brandClass(this, 'Violation');
+  }
 }
 
 /** The invariant name under which `simulate(body)` reports an error thrown by the test body. Traces store this name. */
@@ -37,7 +43,11 @@ export function describeViolation(rule: string, seed?: number): string {
  * Thrown if a user-supplied function of the scenario misbehaves. This is not a bug in the protocol, so the remaining
  * seeds are not run.
  */
-export class ScenarioError extends PolderError {}
+export class ScenarioError extends PolderError {
+  static {
+    brandClass(this, 'ScenarioError');
+  }
+}
 
 /** Throws because a user-supplied function returned an invalid value. `expected` describes a valid value. */
 export function rejectReturnValue(name: string, returnValue: unknown, expected: string): never {

@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ByteWriter, PolderError } from '@polder/core';
 import { KnownUsers } from '@polder/core/kv';
+import { isError } from '../../base/errors.ts';
 import { replaceFileSync } from '../../storage/disk/temporary-files.ts';
 import type { KvMachine } from '../../store/member-store.ts';
 
@@ -71,7 +72,7 @@ function readCacheFile(path: string): { readonly users: KnownUsers | null } | nu
   try {
     return { users: new KnownUsers(readFileSync(path)) };
   } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null;
+    if (isError(error) && 'code' in error && error.code === 'ENOENT') return null;
     if (error instanceof PolderError) return { users: null };
     throw error;
   }

@@ -6,6 +6,7 @@
 import { dirname, join, resolve } from 'node:path';
 import { assert, type Disk, type DiskOperation, type DiskResult, PolderError } from '@polder/core';
 import { INCOMING_FILE, isShortage, PART_FILE } from '@polder/core/internal';
+import { isError } from '../../base/errors.ts';
 import { classifyError, fatalSystemError, retryRead, toStoreFailure } from '../../base/system-errors.ts';
 import { DirectoryLock, LOCK_FILE } from './directory-lock.ts';
 import { type DirectoryLoss, DirectoryWatch } from './directory-watch.ts';
@@ -532,14 +533,14 @@ async function syncParents(firstCreated: string, directory: string, fileSystem: 
 }
 
 function asFailure(operation: DiskOperation, error: unknown): Failure {
-  if (!(error instanceof Error) || !('code' in error)) throw error;
+  if (!isError(error) || !('code' in error)) throw error;
   const file = 'file' in operation ? ` of ${operation.file}` : '';
   const code = classifyError(error) === 'noSpace' ? toStoreFailure(error).code : String(error.code);
   return { type: 'error', code, message: `${operation.type}${file} failed: ${error.message}` };
 }
 
 export function toOpenError(directory: string, error: unknown): unknown {
-  if (error instanceof PolderError || !(error instanceof Error) || !('code' in error)) return error;
+  if (error instanceof PolderError || !isError(error) || !('code' in error)) return error;
   const cause = error;
   if (classifyError(cause) === 'noSpace')
     return new PolderError('DiskFull', `The disk of ${directory} is full. Free some space, or choose another disk.`, {
