@@ -8,7 +8,7 @@ import { checkOptions } from '../support/options.ts';
 import { Gateways } from '../transport/json/gateways.ts';
 import { jsonCodecs } from '../transport/json/json.ts';
 import type { ConnectOptions } from '../transport/remote/connect-options.ts';
-import { waitForFirstConnection } from '../transport/remote/first-connection.ts';
+import { toAddressList, waitForFirstConnection } from '../transport/remote/first-connection.ts';
 import { RemoteTransport } from '../transport/remote/remote-transport.ts';
 
 export type WebConnectOptions = Pick<ConnectOptions, 'signal' | 'timeout' | 'user' | 'prefix'>;
@@ -33,10 +33,10 @@ const clock: Clock = { ...systemClock, sleep: (ms, signal) => systemClock.sleep(
  *   between these, and discovers no other members.
  * @param options Credentials and a key prefix. `timeout` and `signal` apply only to connecting.
  */
-export async function connect(urls: readonly string[], options: WebConnectOptions = {}): Promise<WebStore> {
+export async function connect(urls: string | readonly string[], options: WebConnectOptions = {}): Promise<WebStore> {
   checkOptions('connect', options, ['signal', 'timeout', 'user', 'prefix']);
   const { user, prefix } = options;
-  const gateways = new Gateways(urls, user, clock);
+  const gateways = new Gateways(toAddressList(urls), user, clock);
   const store = new TransportStore(new BrowserTransport(gateways), prefix);
   await waitForFirstConnection(gateways, options);
   return withBrowserRecipes(store, clock);

@@ -8,18 +8,21 @@ import { Failover } from '../transport/http2/failover.ts';
 import { GrpcTransport } from '../transport/http2/grpc-transport.ts';
 import { fetchMemberStatuses, listMembers } from '../transport/http2/members.ts';
 import type { ConnectOptions } from '../transport/remote/connect-options.ts';
-import { waitForFirstConnection } from '../transport/remote/first-connection.ts';
+import { toAddressList, waitForFirstConnection } from '../transport/remote/first-connection.ts';
 import { withRecipes } from './with-recipes.ts';
 
 /**
  * Connects to a Polder or etcd (3.4 or newer) cluster. Resolves once a member responds and reports a leader.
  *
  * @param endpoints Addresses such as `10.0.0.1:2379`, optionally with `http://` or `https://`. One is enough, but
- *   listing several lets the client connect while a member is down.
+ *   listing several lets the client connect while a member is down. A string may separate them by commas.
  * @param options Credentials, a key prefix and connection settings. `timeout` and `signal` apply only to connecting.
  */
-export async function connect(endpoints: readonly string[], options: ConnectOptions = {}): Promise<RemoteStore> {
-  const basicStore = await connectBasicStore(endpoints, options, systemClock);
+export async function connect(
+  endpoints: string | readonly string[],
+  options: ConnectOptions = {},
+): Promise<RemoteStore> {
+  const basicStore = await connectBasicStore(toAddressList(endpoints), options, systemClock);
   const { members, status, registers } = basicStore;
   return { ...withRecipes(basicStore), members, status, registers };
 }

@@ -32,3 +32,9 @@ export async function waitForFirstConnection(
     throw new ClientError(connectFailure?.code ?? 'NoAnswer', 'notApplied', message, { cause, endpoints });
   }
 }
+
+/** Splits a string at its commas. One with credentials stays whole, so that its error can hide the whole password. */
+export function toAddressList(addresses: string | readonly string[]): readonly string[] {
+  if (typeof addresses !== 'string') return addresses;
+  return addresses.includes('@') ? [addresses] : addresses.split(',').map((address) => address.trim());
+}
