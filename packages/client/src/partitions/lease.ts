@@ -1,6 +1,7 @@
 import type { BasicStore, Lease } from '../store/types.ts';
 import { checkedSignal } from '../support/checked-signal.ts';
 import { ClientError } from '../support/error.ts';
+import { makePrintable } from '../support/printing.ts';
 
 /** A lease for keys on any cluster. Each cluster grants its own lease when the first key is attached there. */
 export class PartitionedLease implements Lease {
@@ -63,5 +64,9 @@ export class PartitionedLease implements Lease {
   #checkForLoss(): void {
     const lease = this.#grantedLeases.find(({ lost }) => lost.aborted);
     if (lease !== undefined) this.#lostController.abort(lease.lost.reason);
+  }
+
+  static {
+    makePrintable(this.prototype, ['id']);
   }
 }

@@ -17,6 +17,7 @@ import { Moment } from '../support/clock.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
+import { makePrintable } from '../support/printing.ts';
 import { inJobSpan, recordJobEnd } from '../telemetry/jobs.ts';
 import { cancellationKey, markerKey, progressKey, replacementNoticeKey } from './claims.ts';
 import { type JobEntry, jobExists, parsePayload, waitingSinceMs, withSortKey } from './entries.ts';
@@ -139,7 +140,7 @@ export class AttemptRunner<T> {
         key(markerKey(claimList.key, position)).isAbsent(),
         jobExists(keys, entry),
       );
-    return this.#handler({
+    const handle: Job<T> = {
       id: payload.id,
       value: payload.value as T,
       attempt: (entry.attempt ?? 0) + 1,
@@ -169,7 +170,8 @@ export class AttemptRunner<T> {
           if (!signal.aborted) throw error;
         }
       },
-    });
+    };
+    return this.#handler(makePrintable(handle, ['id', 'value', 'attempt', 'token']));
   }
 
   async #withTimeout(handlerResult: Promise<unknown>, controller: AbortController): Promise<void> {

@@ -2,6 +2,7 @@ import { spanOf } from '../store/operations.ts';
 import type { Entry, Span, Store } from '../store/types.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions } from '../support/options.ts';
+import { withJsonEntries } from '../support/printing.ts';
 import type { RecipeContext } from './shared/context.ts';
 import { type HealthProbe, RESPONSES_PER_RECOVERY } from './shared/health-probe.ts';
 import { LatestValue } from './shared/latest-value.ts';
@@ -47,7 +48,7 @@ export async function* watchStates(
   );
   try {
     // Yield a copy, because `listAndWatch` mutates the map while the program may still use it.
-    for await (const state of latest) yield new Map(state);
+    for await (const state of latest) yield withJsonEntries(new Map(state));
   } finally {
     stopController.abort();
     stopController.release();
@@ -115,7 +116,7 @@ async function* followServices(
       if (change === undefined && missingSince.size === previouslyMissing.size) continue;
       const keptServices = [...missingSince.keys()].map((key) => [key, listedServices.get(key) as Entry] as const);
       listedServices = new Services(probe, keptServices, registered);
-      yield listedServices;
+      yield withJsonEntries(listedServices);
     }
   } finally {
     probe.removeKey(probeKey);

@@ -2,6 +2,7 @@ import { keyBytes } from '../store/operations.ts';
 import type { Entry, GetResult, Store, Value } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
+import { makePrintable } from '../support/printing.ts';
 import { toJson } from './shared/arguments.ts';
 import type { RecipeContext } from './shared/context.ts';
 import type { HealthProbe } from './shared/health-probe.ts';
@@ -178,5 +179,9 @@ class WatchedValue<T> implements Value<T> {
       const reason = `\`parse\` rejects the value of ${this.#key}, perhaps because a newer program wrote it.`;
       throw new ClientError('Conflict', 'notApplied', `${reason} Nothing was changed. Update this program.`, { cause });
     }
+  }
+
+  static {
+    makePrintable(this.prototype, ['value', 'revision', 'isCurrent']);
   }
 }

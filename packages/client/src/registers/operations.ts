@@ -17,6 +17,7 @@ import { toMilliseconds } from '../support/duration.ts';
 import { argumentTypeError, ClientError, misuseError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
+import { withJsonEntries } from '../support/printing.ts';
 import { type CallPlan, isTransient, RegisterCall, toCallTimeoutMs } from './call.ts';
 import type { CallEnvironment, MemberSource } from './member-source.ts';
 import { fetchStatus } from './status.ts';
@@ -169,7 +170,7 @@ export class RegisterOperations {
         isOld ||= entries === null;
         if (stop.signal.aborted || (last?.isOld === isOld && haveSameTags(last, entries ?? last))) continue;
         last = Object.assign(new Map<string, RegisterEntry>(entries ?? last), { isOld });
-        yield last;
+        yield withJsonEntries(last);
       }
     } finally {
       stop.release();

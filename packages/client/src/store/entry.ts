@@ -1,4 +1,5 @@
 import { misuseError } from '../support/error.ts';
+import { decodeText, makePrintable } from '../support/printing.ts';
 import type { Change, Entry } from './types.ts';
 
 /** An entry as an in-process member returns it. */
@@ -28,7 +29,6 @@ export interface WireEvent {
 }
 
 const KEY_DECODER = new TextDecoder('utf-8', { ignoreBOM: true });
-const VALUE_DECODER = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
 
 /** `prefixBytes` is the length of the store's prefix, which is stripped from the key. */
 export function toEntry(stored: WireEntry, prefixBytes: number): Entry {
@@ -38,8 +38,8 @@ export function toEntry(stored: WireEntry, prefixBytes: number): Entry {
 export function toChange({ key, revision, isLast, kv, previous }: WireEvent, prefixBytes: number): Change {
   const common = { ...stripPrefix(key, prefixBytes), revision, isLast };
   const previousField = previous === null ? {} : { previous: toEntry(previous, prefixBytes) };
-  if (kv === undefined) return { type: 'delete', ...common, ...previousField };
-  return { type: 'put', ...common, entry: toEntry(kv, prefixBytes), ...previousField };
+  if (kv === undefined) return makePrintable({ type: 'delete', ...common, ...previousField });
+  return makePrintable({ type: 'put', ...common, entry: toEntry(kv, prefixBytes), ...previousField });
 }
 
 /** Strips the store's prefix from a key. */
@@ -58,11 +58,9 @@ export class DecodedValue {
   }
 
   get text(): string {
-    try {
-      return VALUE_DECODER.decode(this.bytes);
-    } catch {
-      throw misuseError(`The value of ${this.key} is not valid UTF-8. Use \`bytes\` instead of \`text\`.`);
-    }
+    const text = decodeText(this.bytes);
+    if (text !== null) return text;
+    throw misuseError(`The value of ${this.key} is not valid UTF-8. Use \`bytes\` instead of \`text\`.`);
   }
 
   json<T>(): T {
@@ -71,6 +69,10 @@ export class DecodedValue {
     } catch (cause) {
       throw misuseError(`The value of ${this.key} is not JSON: ${(cause as Error).message}`);
     }
+  }
+
+  static {
+    makePrintable(this.prototype);
   }
 }
 

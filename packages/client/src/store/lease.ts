@@ -2,6 +2,7 @@ import { checkedSignal } from '../support/checked-signal.ts';
 import { type Clock, Moment, systemClock } from '../support/clock.ts';
 import { ClientError } from '../support/error.ts';
 import { requireType, resolveAliases } from '../support/options.ts';
+import { makePrintable } from '../support/printing.ts';
 import { findObserver } from './simulator.ts';
 import type { Lease } from './types.ts';
 
@@ -218,6 +219,10 @@ class ManagedLease implements Lease {
     // End the lease first. Reading `lost.aborted` runs `#checkExpiry`, which would otherwise re-enter this method.
     this.#endController.abort();
     this.#lostController.abort(reason);
+  }
+
+  static {
+    makePrintable(this.prototype, ['id']);
   }
 }
 

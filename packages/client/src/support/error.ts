@@ -1,4 +1,5 @@
 import { brandClass } from './brand.ts';
+import { withJsonEntries } from './printing.ts';
 
 export type ErrorCode =
   | 'NoAnswer'
@@ -60,7 +61,7 @@ export class ClientError extends Error {
     this.code = code;
     this.outcome = outcome;
     if (from !== undefined) Object.assign(this, { from });
-    if (endpoints !== undefined) Object.assign(this, { endpoints });
+    if (endpoints !== undefined) Object.assign(this, { endpoints: withJsonEntries(new Map(endpoints)) });
     if (isContended) Object.assign(this, { isContended });
   }
 

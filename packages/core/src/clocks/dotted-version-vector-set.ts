@@ -13,6 +13,7 @@ import { brandClass } from '../base/brand.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { checkMemberId } from './member-id.ts';
+import { printAs } from './printing.ts';
 import { CLOCK_VALIDATOR, MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.ts';
 
 const SET_VALIDATOR = createValidator((value) => value instanceof DottedVersionVectorSet, 'a DottedVersionVectorSet');
@@ -156,6 +157,7 @@ export class DottedVersionVectorSet<Value> {
 
   static {
     brandClass(this, 'DottedVersionVectorSet');
+    printAs(this, (set) => set.toJSON());
   }
 }
 

@@ -10,6 +10,7 @@ import { COUNT, checkArgument, createValidator, looseFields } from '../base/argu
 import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
+import { printAs } from './printing.ts';
 
 const OPTIONS_VALIDATOR = looseFields({ maxDriftMs: COUNT }, 'maxDriftMs');
 const TIME_VALIDATOR = createValidator(
@@ -128,6 +129,14 @@ export class HybridClock {
   #accept(time: HybridTime): HybridReading {
     this.#last = time;
     return { type: 'time', time };
+  }
+
+  toJSON(): { readonly last: HybridTime; readonly maxDriftMs: number } {
+    return { last: this.#last, maxDriftMs: this.#maxDriftMs };
+  }
+
+  static {
+    printAs(this, (clock) => clock.toJSON());
   }
 }
 

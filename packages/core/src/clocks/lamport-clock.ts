@@ -1,6 +1,7 @@
 import { COUNT, checkArgument } from '../base/argument-checks.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
+import { printAs } from './printing.ts';
 
 /**
  * Lamport's logical clock (CACM 21(7), 1978, IR1 and IR2): if event `a` happened before event `b`, then
@@ -43,6 +44,14 @@ export class LamportClock {
 
   load(reader: ByteReader): void {
     this.#time = reader.varint();
+  }
+
+  toJSON(): { readonly time: number } {
+    return { time: this.#time };
+  }
+
+  static {
+    printAs(this, (clock) => clock.toJSON());
   }
 }
 

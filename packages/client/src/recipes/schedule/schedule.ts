@@ -7,6 +7,7 @@ import { toMilliseconds } from '../../support/duration.ts';
 import { ClientError, misuseError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { checkFunction, checkOptions, requireType } from '../../support/options.ts';
+import { makePrintable } from '../../support/printing.ts';
 import { campaign } from '../election.ts';
 import { checkName } from '../shared/arguments.ts';
 import { asLongRunning, type RecipeContext, retryUntilAnswered } from '../shared/context.ts';
@@ -265,6 +266,7 @@ class ScheduleRunner {
       release: () => term.release(),
       [Symbol.asyncDispose]: () => term[Symbol.asyncDispose](),
     };
+    makePrintable(run, ['dueMs', 'token']);
     const runName = `the run of "${this.key}" that is due at ${dueMs}`;
     findObserver()?.report(`starts ${runName}`, { attemptOf: runName });
     try {

@@ -10,6 +10,7 @@ import type { Change, Entry, Lease, LockHandle, RangeResult } from '../../store/
 import { abortError } from '../../support/deadline.ts';
 import { ClientError, misuseError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
+import { makePrintable } from '../../support/printing.ts';
 import { type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
 import { HeldKey } from './held-key.ts';
 import { closeLease, grantLease, revokeInBackground } from './leases.ts';
@@ -189,6 +190,10 @@ export class Ownership extends HeldKey implements LockHandle {
     const initialState = { state: new Map([[key, entry]]), revision };
     const options = { signal: this.releaseSignal, isBackground: true, initialState };
     await listAndWatch(this.#context, singleKeySpan(key), options, onState).catch(() => undefined);
+  }
+
+  static {
+    makePrintable(this.prototype, ['token']);
   }
 }
 

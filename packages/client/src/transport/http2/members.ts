@@ -12,6 +12,7 @@ import { unlessAborted, withDeadline } from '../../support/deadline.ts';
 import { MAX_TIMER_MS, toTimeoutMs } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
 import { checkOptions } from '../../support/options.ts';
+import { makePrintable } from '../../support/printing.ts';
 import { abortError, type RequestSender } from '../remote/calls.ts';
 import type { Failover } from './failover.ts';
 import type { MemberConnection } from './member-connection.ts';
@@ -26,7 +27,7 @@ export async function listMembers(
   const request = MemberListRequest.encode({ linearizable: true }).finish();
   const response = await sender.call('read', '/etcdserverpb.Cluster/MemberList', request, options);
   return MemberListResponse.decode(response).members.map(({ ID: id, name, clientURLs: addresses, isLearner }) => {
-    return { id, name, addresses, isLearner };
+    return makePrintable({ id, name, addresses, isLearner });
   });
 }
 
@@ -63,7 +64,7 @@ function toStatus(endpoint: string, response: StatusResponse | ClientError): Mem
   const { header, version, leader, dbSize, isLearner } = response;
   const id = header?.memberId ?? 0n;
   const isLeader = leader !== 0n && id === leader;
-  return {
+  return makePrintable({
     endpoint,
     id,
     version,
@@ -71,5 +72,5 @@ function toStatus(endpoint: string, response: StatusResponse | ClientError): Mem
     isLearner,
     storedBytes: Number(dbSize),
     revision: Number(header?.revision),
-  };
+  });
 }

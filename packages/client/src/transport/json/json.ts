@@ -11,14 +11,13 @@ import type {
 } from '../../generated/etcdserverpb/rpc.ts';
 import { Event_EventType as EventType, type KeyValue } from '../../generated/mvccpb/kv.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import { toBase64 } from '../../support/base64.ts';
 import type { MessageCodecs } from '../remote/wire.ts';
 
 /** A JSON object in a response. */
 type Json = Readonly<Record<string, unknown>>;
 
 const TEXT_DECODER = new TextDecoder();
-/** Bytes per `String.fromCharCode` call, within every browser's limit on arguments. */
-const CHUNK_BYTES = 8_192;
 
 export function encodeJson(message: unknown): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(toJson(message)));
@@ -42,15 +41,6 @@ function toJson(value: unknown): unknown {
     return [$case === undefined ? [name, toJson(field)] : [$case, toJson(oneofValue)]];
   });
   return Object.fromEntries(fields);
-}
-
-function toBase64(bytes: Uint8Array): string {
-  let text = '';
-  for (let offset = 0; offset < bytes.length; offset += CHUNK_BYTES) {
-    // Spreading the bytes would take several times as long.
-    text += Reflect.apply(String.fromCharCode, null, bytes.subarray(offset, offset + CHUNK_BYTES));
-  }
-  return btoa(text);
 }
 
 function decodeBytes(base64: unknown): Uint8Array {

@@ -16,6 +16,7 @@ import {
 } from '../../base/argument-checks.ts';
 import { assert, defined } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
+import { printAs } from '../printing.ts';
 import type { Causality, VectorClock } from '../vector-clock.ts';
 import { type ClockProblem, checkClocks } from './check-clocks.ts';
 import {
@@ -282,5 +283,18 @@ export class EventLog {
       if (from <= to) ranges.push({ process: this.#table.processes[slot] as string, from, to });
     }
     return new EventRanges(ranges, this.#find);
+  }
+
+  /** Returns all events. `EventLog.from` reads them back. */
+  toJSON(): StoredEvent[] {
+    return this.#listEvents(this.size);
+  }
+
+  #listEvents(limit: number): StoredEvent[] {
+    return Array.from({ length: Math.min(limit, this.size) }, (_, id) => this.event(id));
+  }
+
+  static {
+    printAs(this, (log) => ({ size: log.size, processes: log.processes, firstEvents: log.#listEvents(20) }));
   }
 }

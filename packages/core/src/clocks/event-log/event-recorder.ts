@@ -10,6 +10,7 @@ import {
 } from '../../base/argument-checks.ts';
 import { PolderError } from '../../base/error.ts';
 import { isMemberId } from '../member-id.ts';
+import { printAs } from '../printing.ts';
 import { CLOCK_VALIDATOR, VectorClock } from '../vector-clock.ts';
 import { type ClockInput, type EventKind, type LoggedEvent, reviveClock } from './event.ts';
 
@@ -103,6 +104,14 @@ export class EventRecorder {
     this.#sink(event);
     this.#clock = clock;
     return event;
+  }
+
+  toJSON(): Pick<LoggedEvent, 'process' | 'clock'> {
+    return { process: this.process, clock: this.#clock };
+  }
+
+  static {
+    printAs(this, (recorder) => recorder.toJSON());
   }
 }
 
