@@ -121,7 +121,7 @@ export class AddBatcher {
     earlierAdds: readonly (PendingAdd | undefined)[],
   ): Promise<boolean> {
     const createTimeoutError = () =>
-      new ClientError('Timeout', 'notApplied', 'No member responded in time. Nothing was added.');
+      new ClientError('Timeout', 'notApplied', `No member responded within ${timeoutMs} ms. Nothing was added.`);
     return withDeadline(this.#context, { signal, timeoutMs, createTimeoutError }, async (deadline) => {
       await unlessAborted(Promise.allSettled(earlierAdds.flatMap((add) => add?.promise ?? [])), deadline);
       return this.#producer.addInTransaction(transaction, job, deadline);
@@ -141,7 +141,10 @@ export class AddBatcher {
       const neededMs = Math.min(MAX_DEFAULT_TIMEOUT_MS, TIMEOUT_ROUND_TRIPS * getRoundTrips(this.#context).timeoutMs);
       remainingMs = progressMs() + Math.max(DEFAULT_TIMEOUT_MS, neededMs) - clock.monotonicMs();
     } while (call.timeoutMs === undefined && remainingMs > 0);
-    controller.abort(new ClientError('Timeout', 'unknown', `No member responded in time. ${OUTCOME_UNKNOWN_ADVICE}`));
+    const waitedMs = call.timeoutMs ?? Math.round(clock.monotonicMs() - calledAtMs);
+    controller.abort(
+      new ClientError('Timeout', 'unknown', `No member responded within ${waitedMs} ms. ${OUTCOME_UNKNOWN_ADVICE}`),
+    );
   }
 
   #abandon(add: PendingAdd): void {

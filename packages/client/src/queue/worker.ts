@@ -6,7 +6,7 @@
 import { type RecipeContext, trackPendingWork } from '../recipes/shared/context.ts';
 import { DEFAULT_TTL_MS } from '../recipes/shared/leases.ts';
 import type { Job, WorkOptions } from '../store/types.ts';
-import { toMilliseconds } from '../support/duration.ts';
+import { toTtlMs } from '../support/duration.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { AttemptRunner } from './attempts.ts';
 import { Dispatcher } from './dispatcher.ts';
@@ -53,7 +53,7 @@ export class Worker<T> {
     const { context, keys, sortKeys } = queue;
     const { signal, concurrency = 1, ttl = DEFAULT_TTL_MS } = options;
     this.#queue = queue;
-    this.#ttlMs = toMilliseconds(ttl, 'The option ttl of work');
+    this.#ttlMs = toTtlMs(ttl, 'work');
     this.#attemptRunner = new AttemptRunner(context, keys, sortKeys, handler, options);
     this.#stopController = new LinkedController(context.closeSignal, signal);
     const monitor = new EventLoopMonitor(context.clock, keys.name, this.#ttlMs);

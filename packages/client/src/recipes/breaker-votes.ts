@@ -20,7 +20,7 @@ export function breakerVotes(context: RecipeContext): BreakerVotes {
   const voteKey = (target: string, observer: string): string =>
     targetPrefix(target) + encodeSegment(observer, 'The observer');
   const createTimeoutError = (): ClientError =>
-    new ClientError('Timeout', 'unknown', 'No member responded in time. The vote may not count.');
+    new ClientError('Timeout', 'unknown', `No member responded within ${CAST_TIMEOUT_MS} ms. The vote may not count.`);
   return {
     cast: (target, newVote) =>
       withDeadline(context, { timeoutMs: CAST_TIMEOUT_MS, createTimeoutError }, async (signal) => {

@@ -1,7 +1,7 @@
 import { bytes } from '../store/operations.ts';
 import { findObserver } from '../store/simulator.ts';
 import type { LockHandle, Store } from '../store/types.ts';
-import { toMilliseconds } from '../support/duration.ts';
+import { toTtlMs } from '../support/duration.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
 import { watchStates } from './follow.ts';
@@ -25,7 +25,7 @@ export async function lead(
   checkOptions('lead', options, ['signal', 'ttl', 'value']);
   const { ttl = DEFAULT_TTL_MS, value = '', signal } = options;
   bytes(value); // Throws if the value is invalid.
-  await campaign(context, name, work, { value, signal, ttlMs: toMilliseconds(ttl, 'The option ttl of lead') });
+  await campaign(context, name, work, { value, signal, ttlMs: toTtlMs(ttl, 'lead') });
 }
 
 interface CampaignOptions extends Pick<AcquireOptions, 'ttlMs' | 'value' | 'allowsUnleasedKeys'> {

@@ -1,6 +1,6 @@
 import type { LockHandle, Store } from '../store/types.ts';
 import { withDeadline } from '../support/deadline.ts';
-import { toMilliseconds } from '../support/duration.ts';
+import { toMilliseconds, toTtlMs } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
 import { checkName } from './shared/arguments.ts';
 import { type RecipeContext } from './shared/context.ts';
@@ -19,13 +19,13 @@ export async function lock(
   checkName(name, 'A lock');
   checkOptions('lock', options, ['signal', 'timeout', 'ttl', 'holders']);
   const { ttl = DEFAULT_TTL_MS, timeout, signal, holders } = options;
-  const ttlMs = toMilliseconds(ttl, 'The option ttl of lock');
+  const ttlMs = toTtlMs(ttl, 'lock');
   const timeoutMs = timeout === undefined ? null : toMilliseconds(timeout, 'The option timeout of lock');
   const isTryOnly = timeoutMs === 0;
   const limits = {
     signal,
     timeoutMs: isTryOnly ? TRY_LOCK_TIMEOUT_MS : timeoutMs,
-    createTimeoutError: () => acquireTimeoutError(name),
+    createTimeoutError: () => acquireTimeoutError(name, timeoutMs || TRY_LOCK_TIMEOUT_MS),
   };
   return withDeadline(context, limits, (signal) =>
     acquire(context, name, { description: `the lock "${name}"`, ttlMs, value: '', signal, isTryOnly, holders }),

@@ -65,7 +65,7 @@ class SharedRateLimit implements RateLimit {
     const timeoutMs = timeout === undefined ? null : toMilliseconds(timeout, 'The option timeout of take');
     const createTimeoutError = (): ClientError => {
       if (this.#reserver?.isExhausted === true) {
-        const message = `All ${this.#limit} permits of ${this.#name}/ were in use. Try again later.`;
+        const message = `All ${this.#limit} permits of ${this.#name}/ were in use for ${timeoutMs} ms. Try again later.`;
         return new ClientError('Timeout', 'notApplied', message, { isContended: true });
       }
       const message = `No permit of ${this.#name}/ could be reserved within ${timeoutMs} ms. Check the connection to the cluster, or raise the option timeout.`;

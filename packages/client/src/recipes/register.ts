@@ -2,7 +2,7 @@ import { key, put } from '../store/operations.ts';
 import { findObserver } from '../store/simulator.ts';
 import type { Entry, GetResult, Lease, Registration, Store } from '../store/types.ts';
 import { abortError, unlessAborted, withDeadline } from '../support/deadline.ts';
-import { toMilliseconds } from '../support/duration.ts';
+import { toMilliseconds, toTtlMs } from '../support/duration.ts';
 import { ClientError, misuseError } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
 import { SERVICES_PREFIX } from './follow.ts';
@@ -27,10 +27,10 @@ export async function register(
   checkName(service, 'A service');
   checkName(id, `An instance of ${service}`);
   checkOptions('register', options, ['signal', 'timeout', 'ttl']);
-  const ttlMs = toMilliseconds(options.ttl ?? DEFAULT_TTL_MS, 'The option ttl of register');
+  const ttlMs = toTtlMs(options.ttl ?? DEFAULT_TTL_MS, 'register');
   const timeoutMs = toMilliseconds(options.timeout ?? ttlMs + EXPIRY_GRACE_MS, 'The option timeout of register');
   const registration = new ServiceRegistration(context, `${SERVICES_PREFIX}${service}/${id}`, toJson(value), ttlMs);
-  const limits = { signal: options.signal, timeoutMs, createTimeoutError: () => registration.timeoutError() };
+  const limits = { signal: options.signal, timeoutMs, createTimeoutError: () => registration.timeoutError(timeoutMs) };
   try {
     await withDeadline(context, limits, (signal) => registration.start(signal));
     return registration;
@@ -65,9 +65,13 @@ class ServiceRegistration implements Registration {
     this.#ttlMs = ttlMs;
   }
 
-  timeoutError(): ClientError {
+  timeoutError(timeoutMs: number): ClientError {
     if (this.#isIdTaken) return idTakenError(this.#key);
-    return new ClientError('Timeout', 'notApplied', `No member responded in time, so ${this.#key} was not registered.`);
+    return new ClientError(
+      'Timeout',
+      'notApplied',
+      `No member responded within ${timeoutMs} ms, so ${this.#key} was not registered.`,
+    );
   }
 
   /**
@@ -97,7 +101,7 @@ class ServiceRegistration implements Registration {
     const writeCompleted = new Promise<void>((resolve, reject) => this.#pendingUpdates.push({ resolve, reject }));
     this.#wakeUp.notify();
     const createTimeoutError = (): ClientError => {
-      const message = `No member responded in time. ${this.#key} gets the new value as soon as a member responds.`;
+      const message = `No member responded within ${UPDATE_TIMEOUT_MS} ms. ${this.#key} gets the new value as soon as a member responds.`;
       return new ClientError('Timeout', 'unknown', message);
     };
     await withDeadline(this.#context, { timeoutMs: UPDATE_TIMEOUT_MS, createTimeoutError }, (signal) =>

@@ -1,6 +1,6 @@
 /** Implements the primitives of a store on top of any transport. */
 import { yieldToEventLoop } from '../support/clock.ts';
-import { toMilliseconds } from '../support/duration.ts';
+import { toTtlMs } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
 import type { MemberOperation } from './embedded-member.ts';
 import { toEntry, type WireEntry } from './entry.ts';
@@ -169,7 +169,7 @@ export class TransportStore implements BasicStore {
 
   async lease(options: Parameters<BasicStore['lease']>[0]): Promise<Lease> {
     const { keepAlive = true } = checkOptions('lease', options, ['ttl', 'keepAlive']);
-    const ttlSeconds = Math.max(1, Math.ceil(toMilliseconds(options.ttl, 'The option ttl of lease') / 1_000));
+    const ttlSeconds = Math.max(1, Math.ceil(toTtlMs(options.ttl, 'lease') / 1_000));
     return this.#transport.lease({ ttlSeconds, keepAlive });
   }
 

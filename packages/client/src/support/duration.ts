@@ -22,3 +22,19 @@ export function toMilliseconds(duration: Duration, subject: string): number {
     `${subject} has the invalid duration ${value}. Use milliseconds (0 or more), or a string in ms, s, m, h or d, such as "1h30m".`,
   );
 }
+
+/** Servers count a lease's TTL in whole seconds. */
+export const MIN_TTL_MS = 1_000;
+const functionsWarnedOfTtl = new Set<string>();
+
+/** Converts the TTL of a lease to milliseconds. Warns once if a bare number was probably meant as seconds. */
+export function toTtlMs(ttl: Duration, functionName: string): number {
+  const subject = `The option ttl of ${functionName}`;
+  const ms = toMilliseconds(ttl, subject);
+  if (typeof ttl === 'number' && ms < MIN_TTL_MS && !functionsWarnedOfTtl.has(functionName)) {
+    functionsWarnedOfTtl.add(functionName);
+    const message = `${subject} is ${ms} ms, which is less than any lease lasts. For seconds, write "${ms}s".`;
+    globalThis.process?.emitWarning(message, { code: 'TtlTooShort' });
+  }
+  return ms;
+}

@@ -84,15 +84,19 @@ export class BulkheadStage implements Stage {
       this.#onAdmitted?.(call);
       return ADMITTED;
     }
-    if (!call.immediate) {
-      const waiter = new QueuedCall(this.#core, call, this.#name, this.#onAdmitted);
-      if (this.#core.enqueue(waiter) === 'queued') {
-        waiter.startTimer(this.#queueForMs);
-        call.waiter = waiter;
-        return QUEUED;
-      }
+    if (call.immediate) return call.reject('REJECTED', `"${this.#name}" has no free slot. Try again later.`);
+    const waiter = new QueuedCall(this.#core, call, this.#name, this.#onAdmitted);
+    if (this.#core.enqueue(waiter) === 'queued') {
+      waiter.startTimer(this.#queueForMs);
+      call.waiter = waiter;
+      return QUEUED;
     }
-    return call.reject('REJECTED', `"${this.#name}" has no free slot. Reduce concurrency, or set the queue option.`);
+    const { waiting } = this.#core;
+    const advice =
+      waiting === 0
+        ? '. Reduce concurrency, or set the queue option'
+        : `, and its queue of ${waiting} is full. Reduce concurrency`;
+    return call.reject('REJECTED', `"${this.#name}" has no free slot${advice}.`);
   }
 
   leave(call: Call): LeaveResult {

@@ -1,5 +1,6 @@
 /** Reads the status, the method and the retries from the results and errors of HTTP clients. */
 import { asFields, causeChain, type Fields } from '../base/fields.ts';
+import { warnOnce } from '../base/warnings.ts';
 
 /**
  * Returns the HTTP status of a response, or of an error that carries one (`status`, `statusCode`, `response.status`).
@@ -65,7 +66,7 @@ export function wasRetriedByLibrary(error: unknown): boolean {
     ];
     for (const [libraryName, remedy, attempts] of libraries) {
       if (typeof attempts === 'number' && attempts > 1) {
-        warnOnce(libraryName, attempts, remedy);
+        warnOfOwnRetries(libraryName, attempts, remedy);
         return true;
       }
     }
@@ -73,17 +74,11 @@ export function wasRetriedByLibrary(error: unknown): boolean {
   return false;
 }
 
-/** The client libraries that have already triggered a warning. */
-const warnedLibraries = new Set<string>();
-
-function warnOnce(libraryName: string, attempts: number, remedy: string): void {
-  if (warnedLibraries.has(libraryName)) return;
-  warnedLibraries.add(libraryName);
-  // Browsers have no `process`.
-  const { process } = globalThis as { process?: { emitWarning?(message: string, options: object): void } };
-  process?.emitWarning?.(
+function warnOfOwnRetries(libraryName: string, attempts: number, remedy: string): void {
+  warnOnce(
+    'POLDER_CLIENT_RETRIES',
+    libraryName,
     `${libraryName} made ${attempts} requests within a single attempt, so retry() does not retry the call. To let retry() decide, ${remedy}.`,
-    { type: 'ResilienceWarning', code: 'POLDER_CLIENT_RETRIES' },
   );
 }
 

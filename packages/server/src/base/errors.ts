@@ -84,12 +84,18 @@ export function noSpaceError(): OperationError {
   return new OperationError('NoSpace', 'notApplied', message);
 }
 
-export function timeoutError(): OperationError {
-  return new OperationError(
-    'Timeout',
-    'unknown',
-    'The operation timed out. It may or may not take effect. Read the data before you try again.',
-  );
+class TimeoutError extends OperationError {
+  readonly timeoutMs: number;
+
+  constructor(timeoutMs: number) {
+    const effect = 'It may or may not take effect. Read the data before you try again.';
+    super('Timeout', 'unknown', `The operation timed out after ${timeoutMs} ms. ${effect}`);
+    this.timeoutMs = timeoutMs;
+  }
+}
+
+export function timeoutError(timeoutMs: number): OperationError {
+  return new TimeoutError(Math.max(0, Math.ceil(timeoutMs)));
 }
 
 /** Returns the error for an aborted operation. If `hasStarted` is true, its outcome is unknown. */
@@ -113,7 +119,8 @@ export function stoppedInFlightError(cause: Error | null): OperationError {
 /** Adapts an operation's error to a read. A read has no effect, so its outcome is never `unknown`. */
 export function asReadError(error: OperationError): OperationError {
   if (error.outcome === 'notApplied') return error;
-  const message = 'The read got no response. Try again, or ask another member.';
+  const limit = error instanceof TimeoutError ? ` within ${error.timeoutMs} ms` : '';
+  const message = `The read got no response${limit}. Try again, or ask another member.`;
   return new OperationError(error.code, 'notApplied', message, { cause: error.cause });
 }
 

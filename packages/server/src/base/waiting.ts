@@ -22,7 +22,7 @@ export function setDeadline(
   };
   const expire = (): void => {
     cancel();
-    onExpiry(signal?.aborted === true ? abortError(signal, true) : timeoutError());
+    onExpiry(signal?.aborted === true ? abortError(signal, true) : timeoutError(timeoutMs ?? 0));
   };
   const cancelTimer = timeoutMs === undefined ? undefined : clock.after(timeoutMs, expire);
   signal?.addEventListener('abort', expire);

@@ -139,7 +139,7 @@ export class CatchUp {
     while (this.state === 'underWay') {
       if (this.#isStopped) throw stoppingError();
       if (signal?.aborted === true) throw abortError(signal, false);
-      if (this.#host.options.clock.nowMs() >= deadlineMs) throw asReadError(timeoutError());
+      if (this.#host.options.clock.nowMs() >= deadlineMs) throw asReadError(timeoutError(timeoutMs));
       if (this.isLeaderOverdue) throw noQuorumError();
       await this.nextPoll();
     }

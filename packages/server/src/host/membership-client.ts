@@ -149,7 +149,8 @@ export class MembershipClient {
       if (signal?.aborted === true && error.code === 'Timeout') throw abortError(signal, true);
       if (error.code === 'NotLeader') throw new NotLeaderError(this.#host.leader());
       const outcome = UNKNOWN_OUTCOME_CODES.includes(error.code) ? 'unknown' : 'notApplied';
-      throw new OperationError(error.code, outcome, error.message, { cause: error });
+      const limit = error.code === 'Timeout' ? ` The timeout was ${timeoutMs} ms.` : '';
+      throw new OperationError(error.code, outcome, error.message + limit, { cause: error });
     }
   }
 }

@@ -167,7 +167,7 @@ export class SessionSequencer {
         this.#isFenced = !isResumed;
         if (error.outcome === 'notApplied') this.#pending = FOREIGN_CHECKSUM;
       } else if (isRejection(error)) {
-        if (isResumed && operation.isInvalid?.(error) !== true) throw asUnknown(error, options.signal);
+        if (isResumed && operation.isInvalid?.(error) !== true) throw asUnknown(error, options);
         this.#settled = before.settled;
         this.#pending = before.pending;
       }
@@ -221,8 +221,7 @@ function waitForEarlierOperations(
 ): Promise<unknown> {
   return raceDeadline(SYSTEM_CLOCK, { signal, timeoutMs }, earlierOperations).catch((error: unknown) => {
     if (retry) throw error;
-    const message =
-      'The operation timed out while waiting for earlier operations of its session, so nothing was changed. Try again.';
+    const message = `The operation waited ${timeoutMs} ms for earlier operations of its session, so nothing was changed. Try again.`;
     throw signal?.aborted === true ? abortError(signal, false) : new OperationError('Timeout', 'notApplied', message);
   });
 }
@@ -252,7 +251,7 @@ export async function retryUntilSettled<Value>(
       if (!(error instanceof OperationError) || error.code === 'SessionMisused') throw error;
       isOutcomeUnknown ||= error.outcome === 'unknown';
       const isTimedOut = SYSTEM_CLOCK.nowMs() + RETRY_DELAY_MS >= deadlineMs;
-      if (!RETRYABLE_CODES.has(error.code) || isTimedOut) throw isOutcomeUnknown ? asUnknown(error, signal) : error;
+      if (!RETRYABLE_CODES.has(error.code) || isTimedOut) throw isOutcomeUnknown ? asUnknown(error, options) : error;
     }
     await sleep(SYSTEM_CLOCK, RETRY_DELAY_MS, signal);
     if (signal?.aborted === true) throw abortError(signal, isOutcomeUnknown);
@@ -270,10 +269,11 @@ const RETRYABLE_CODES: ReadonlySet<string> = new Set([
 /**
  * Converts the last attempt's error to one with an unknown outcome, because an earlier attempt may have taken effect.
  */
-function asUnknown(error: OperationError, signal: AbortSignal | undefined): OperationError {
+function asUnknown(error: OperationError, { signal, timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): OperationError {
+  if (error.code === 'Timeout') return timeoutError(timeoutMs);
   if (error.outcome === 'unknown') return error;
   if (signal?.aborted === true) return abortError(signal, true);
-  const unknownError = new OperationError(
+  return new OperationError(
     'Unknown',
     'unknown',
     'The outcome of the operation is unknown. Retry it in this session.',
@@ -281,7 +281,6 @@ function asUnknown(error: OperationError, signal: AbortSignal | undefined): Oper
       cause: error,
     },
   );
-  return error.code === 'Timeout' ? timeoutError() : unknownError;
 }
 
 /** The error for a reused sequence number. The operation was not and will not be executed. */

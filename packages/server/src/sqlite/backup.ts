@@ -23,7 +23,7 @@ export async function writeBackup(
   assertTargetIsUnused(target);
   await machine.replica.verify(() => {
     if (signal?.aborted === true) throw abortError(signal, false);
-    if (SYSTEM_CLOCK.nowMs() > deadlineMs) throw asReadError(timeoutError());
+    if (SYSTEM_CLOCK.nowMs() > deadlineMs) throw asReadError(timeoutError(timeoutMs));
   });
   await checkRoom(dirname(target), machine.replica.pageCount * machine.replica.pageSize);
   await withTemporaryFile(target, async (tempPath) => {

@@ -14,13 +14,13 @@ const MAX_KEYS = 2_000_000;
  */
 export async function runInSteps<Value>(
   step: () => Value | null,
-  { signal, timeoutMs }: CallOptions = {},
+  { signal, timeoutMs = Number.POSITIVE_INFINITY }: CallOptions = {},
 ): Promise<Value> {
-  const deadlineMs = timeoutMs === undefined ? Number.POSITIVE_INFINITY : SYSTEM_CLOCK.nowMs() + timeoutMs;
+  const deadlineMs = SYSTEM_CLOCK.nowMs() + timeoutMs;
   for (;;) {
     await yieldToEventLoop();
     if (signal?.aborted === true) throw asReadError(abortError(signal, true));
-    if (SYSTEM_CLOCK.nowMs() > deadlineMs) throw asReadError(timeoutError());
+    if (SYSTEM_CLOCK.nowMs() > deadlineMs) throw asReadError(timeoutError(timeoutMs));
     const value = step();
     if (value !== null) return value;
   }

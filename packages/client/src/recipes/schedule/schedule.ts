@@ -3,7 +3,7 @@ import { findObserver } from '../../store/simulator.ts';
 import type { ScheduledRun, Store } from '../../store/types.ts';
 import { backoffDelayMs } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
-import { toMilliseconds } from '../../support/duration.ts';
+import { toMilliseconds, toTtlMs } from '../../support/duration.ts';
 import { ClientError, misuseError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { checkFunction, checkOptions, requireType } from '../../support/options.ts';
@@ -58,7 +58,7 @@ export async function schedule(
     graceful: requireType('boolean'),
   });
   const { signal, graceful, ttl = DEFAULT_TTL_MS, onError = (error) => warnRunFailed(name, error) } = options;
-  const ttlMs = toMilliseconds(ttl, 'The option ttl of schedule');
+  const ttlMs = toTtlMs(ttl, 'schedule');
   const timetable = await createTimetable(options);
   const report = (error: unknown): void => callListenerSafely('onError of schedule', () => onError(error));
   const runner = new ScheduleRunner(asLongRunning(context), `schedules/${name}`, timetable, work, report);

@@ -1,6 +1,7 @@
 /** Grants and revokes the leases that recipes (locks, elections and so on) use, with retries. */
 import type { Lease } from '../../store/types.ts';
 import { unlessAborted } from '../../support/deadline.ts';
+import { MIN_TTL_MS } from '../../support/duration.ts';
 import { isRetryable, type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
 
 export const DEFAULT_TTL_MS = 10_000;
@@ -20,7 +21,7 @@ interface LeaseOptions {
 /** Grants a lease, with retries. If the grant succeeds after `signal` was aborted, the lease is revoked. */
 export function grantLease(context: RecipeContext, { signal, ttlMs, keepAlive = true }: LeaseOptions): Promise<Lease> {
   return retryUntilAnswered(context, signal, async () => {
-    const lease = context.store.lease({ ttl: ttlMs, keepAlive });
+    const lease = context.store.lease({ ttl: Math.max(MIN_TTL_MS, ttlMs), keepAlive });
     try {
       return await unlessAborted(lease, signal);
     } catch (error) {

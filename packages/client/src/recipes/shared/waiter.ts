@@ -99,7 +99,7 @@ class Waiter {
       const { holders = 1, isTryOnly = false } = this.#options;
       const predecessors = this.#findPredecessors(ownEntry, result);
       if (predecessors.length < holders) return { entry: ownEntry, revision: result.revision };
-      if (isTryOnly) throw acquireTimeoutError(this.#name);
+      if (isTryOnly) throw acquireTimeoutError(this.#name, 0);
       findObserver()?.report(`waits for ${this.#options.description}`);
       await this.#waitForRoom(predecessors, holders, result.revision, signal);
       result = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
@@ -197,11 +197,11 @@ export class Ownership extends HeldKey implements LockHandle {
   }
 }
 
-export function acquireTimeoutError(name: string): ClientError {
+export function acquireTimeoutError(name: string, timeoutMs: number): ClientError {
   return new ClientError(
     'Timeout',
     'notApplied',
-    `Timed out waiting for ${name}: it is held by another process, or no member responded. Try again later.`,
+    `Timed out after ${timeoutMs} ms waiting for ${name}: it is held by another process, or no member responded. Try again later.`,
     { isContended: true },
   );
 }

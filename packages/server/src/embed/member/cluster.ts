@@ -264,7 +264,7 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
         if (value !== undefined) return value;
       } while (await sleep(SYSTEM_CLOCK, RETRY_MS, deadline));
       if (signal?.aborted === true) throw abortError(signal, false);
-      const message = 'No majority has agreed on a leader in time. Heal the partition, or recover the failed members.';
+      const message = `No majority has agreed on a leader within ${toMs(timeout)} ms. Heal the partition, or recover the failed members.`;
       throw new OperationError('NoLeader', 'notApplied', message);
     });
   }

@@ -1,6 +1,8 @@
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, expect, test } from 'vitest';
 import type { CallOptions } from '../../host/calls.ts';
 import { LocalNetwork } from '../../host/local-network.ts';
+import { replicatedSqlite } from '../../sqlite/index.ts';
 import { startReplicated } from '../state-machine/replicated.ts';
 import { startMember } from './member.ts';
 
@@ -15,7 +17,8 @@ const stateMachine = () => ({ apply: (command: number) => command, snapshot: () 
 const member = await startMember(alone());
 const replicated = await startReplicated({ ...alone(), stateMachine });
 const session = await replicated.session({ id: '1', settled: 0 });
-afterAll(() => Promise.all([member.close(), replicated.close()]));
+const db = await replicatedSqlite({ ...alone(), dataDirectory: temporaryDirectory() });
+afterAll(() => Promise.all([db.close(), member.close(), replicated.close()]));
 
 test.each(
   Object.entries<(options: CallOptions) => Promise<unknown>>({
@@ -26,6 +29,8 @@ test.each(
     session: (options) => member.session(undefined, options),
     'registers.write': (options) => member.registers.write('k', 'v', { level: 'strong', ...options }),
     'membership.remove': (options) => member.membership.remove('b', options),
+    'db.migrate': (options) => db.migrate('create table t (n)', options),
+    'db.query': (options) => db.query('select 1', [], options),
     propose: (options) => replicated.propose(1, options),
     read: (options) => replicated.read(String, options),
     'session.propose': (options) => session.propose(1, options),
@@ -34,4 +39,9 @@ test.each(
   await expect(call({ timeout: '5ms' })).rejects.toMatchObject({ code: expect.not.stringMatching(/^Invalid/) });
   await expect(call({ timeout: '5x' })).rejects.toThrow("a duration such as '5s'");
   await expect(call({ timeout: 5, timeoutMs: 5 })).rejects.toThrow('both timeout and timeoutMs');
+});
+
+test('a timeout names its time with the unit', async () => {
+  await expect(member.put('k', 'v', { timeout: 5 })).rejects.toThrow(/after \d ms/);
+  await expect(member.get('k', { timeout: 5 })).rejects.toThrow(/within \d ms/);
 });

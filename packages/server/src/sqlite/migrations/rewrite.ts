@@ -204,16 +204,20 @@ export class Rewriter {
   }
 
   #cancellationError(): OperationError {
-    const { signal } = this.#options;
+    const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = this.#options;
     if (this.#member.closeSignal.aborted) return this.#mayHaveApplied ? stoppedInFlightError(null) : stoppingError();
-    if (this.#mayHaveApplied) return signal?.aborted === true ? abortError(signal, true) : timeoutError();
+    if (this.#mayHaveApplied) return signal?.aborted === true ? abortError(signal, true) : timeoutError(timeoutMs);
     const { name, stage } = this.#progress;
     const description = `${name === '' ? 'The operation' : `The migration ${JSON.stringify(name)}`} was cancelled while it was ${stage}, and had no effect`;
     if (signal?.aborted === true)
       return new OperationError('Aborted', 'notApplied', `${description}.`, { cause: signal.reason as unknown });
     const remedy =
       stage === 'waiting' ? 'Check that a majority is running, and that all members are upgraded' : 'Raise timeoutMs';
-    return new OperationError('Timeout', 'notApplied', `${description}: it timed out. ${remedy}.`);
+    return new OperationError(
+      'Timeout',
+      'notApplied',
+      `${description}: it timed out after ${timeoutMs} ms. ${remedy}.`,
+    );
   }
 }
 

@@ -98,7 +98,7 @@ export class LeaseKeeper {
       if (this.#closeController.signal.aborted)
         throw new OperationError('Stopped', 'unknown', 'This member has stopped.');
       if (signal?.aborted === true) throw abortError(signal, true);
-      if (remainingMs <= 0) throw timeoutError();
+      if (remainingMs <= 0) throw timeoutError(timeoutMs);
       if (this.#host.isQuorumUnreachable) throw noQuorumError();
       await this.#attempt(request, remainingMs);
       if (request.seconds === null) await sleep(clock, Math.min(RETRY_DELAY_MS, remainingMs));

@@ -1,0 +1,36 @@
+import { bulkhead, retry } from '@polder/resilience';
+import { startCluster } from '@polder/server';
+import { expect, onTestFinished, test, vi } from 'vitest';
+
+function collectWarnings(): string[] {
+  const warnings: string[] = [];
+  const spy = vi.spyOn(process, 'emitWarning').mockImplementation((message) => void warnings.push(String(message)));
+  onTestFinished(() => spy.mockRestore());
+  return warnings;
+}
+
+test('a policy warns once of an option that it ignores', async () => {
+  const warnings = collectWarnings();
+  for (const timeoutMs of [1, 2]) await retry().run((context) => retry().run(() => 1, context), { timeoutMs } as never);
+  expect(warnings).toEqual([expect.stringContaining('ignores the option "timeoutMs"')]);
+});
+
+test('a lock warns once of a ttl that looks like seconds, and its timeout names the unit', async () => {
+  const cluster = await startCluster({ members: 1 });
+  onTestFinished(() => cluster.close());
+  const store = cluster.client('m1');
+  const warnings = collectWarnings();
+  for (const ttl of ['500ms', 60_000, 60, 60]) await (await store.lock('a', { ttl })).release();
+  expect(warnings).toEqual([expect.stringMatching(/60 ms.*"60s"/)]);
+  const lock = await store.lock('a');
+  await expect(store.lock('a', { timeout: 5 })).rejects.toThrow('after 5 ms');
+  await lock.release();
+});
+
+test.each([
+  [0, 'set the queue option'],
+  [1, 'its queue of 1 is full. Reduce concurrency.'],
+])('a full bulkhead with a queue of %i says "%s"', async (queue, advice) => {
+  const policy = bulkhead({ limit: 1, queue });
+  await expect(Promise.all([1, 2, 3].map(() => policy.run(async () => {})))).rejects.toThrow(advice);
+});
