@@ -19,12 +19,17 @@ async function startInstance(endpoint: string) {
   return child;
 }
 
-test('a rolling restart of the complete service fails no request, and bills each order once', async () => {
+async function startStore() {
   const members = await loopbackMembers(1);
   const member = await startMember({ name: 'm1', members, dataDirectory: temporaryDirectory() });
   const endpoint = `127.0.0.1:${members[0]?.clientPort}`;
   const store = await connect([endpoint]);
   onTestFinished(() => store.close().then(() => member.close()));
+  return { store, endpoint };
+}
+
+test('a rolling restart of the complete service fails no request, and bills each order once', async () => {
+  const { store, endpoint } = await startStore();
   const instances = [await startInstance(endpoint), await startInstance(endpoint)];
   const shop = balancer(store.follow({ prefix: 'services/shop/' }));
   const answers = new Set();
@@ -54,4 +59,21 @@ test('a rolling restart of the complete service fails no request, and bills each
   await waitFor('all invoices', async () => (await store.range({ prefix: 'invoices/' })).count === orderCount);
   const { entries } = await store.range({ prefix: 'invoices/' });
   expect(entries.filter(({ text, version }) => text !== '250' || version !== 1)).toEqual([]);
+});
+
+test('the last instance accepts orders while it drains, and stops although its callers keep sending', async () => {
+  const { store, endpoint } = await startStore();
+  const instance = await startInstance(endpoint);
+  const exit = once(instance, 'exit');
+  const [entry] = (await store.range({ prefix: 'services/shop/' })).entries;
+  const url = `http://${entry?.json<{ address: string }>().address}/orders`;
+  const answers = new Set();
+  for (let id = 1; ; id++) {
+    if (id === 5) instance.kill('SIGTERM');
+    const response = await fetch(`${url}/${id}`, { method: 'POST' }).catch(() => null);
+    if (response === null) break;
+    answers.add(`${await response.text()}, ${response.headers.get('connection')}`);
+  }
+  expect([...answers]).toEqual(['accepted, keep-alive', 'accepted, close']);
+  expect(await exit).toEqual([0, null]);
 });

@@ -15,15 +15,23 @@ const orders = store.queue<{ cents: number }>('orders');
 // Prices would come from another service. Here, every instance also plays that part.
 const instances = balancer(store.follow({ prefix: 'services/shop/' }));
 const prices = service('prices', { fetch: instances.fetch, retry: null });
+const PRICE_CENTS = 250;
+let isStopping = false;
+
+async function fetchPrice(): Promise<number> {
+  // An instance that has left the list may have been its last one.
+  if (isStopping) return PRICE_CENTS;
+  const response = await prices.fetch('/price');
+  const text = await response.text();
+  if (!response.ok) throw new Error(`The price service answered with ${response.status}.`);
+  return Number(text);
+}
 
 async function route({ method, url = '' }: IncomingMessage): Promise<[status: number, body: string]> {
-  if (method === 'GET' && url === '/price') return [200, '250'];
+  if (method === 'GET' && url === '/price') return [200, String(PRICE_CENTS)];
   const id = /^\/orders\/([\w-]{1,64})$/.exec(url)?.[1];
   if (method !== 'POST' || id === undefined) return [404, 'not found'];
-  const price = await prices.fetch('/price');
-  const text = await price.text();
-  if (!price.ok) throw new Error(`The price service answered with ${price.status}.`);
-  await orders.add({ cents: Number(text) }, { id }); // The id makes it safe to repeat an order.
+  await orders.add({ cents: await fetchPrice() }, { id }); // The id makes it safe to repeat an order.
   return [202, 'accepted'];
 }
 
@@ -35,6 +43,8 @@ async function writeInvoice(job: Job<{ cents: number }>): Promise<void> {
 }
 
 const server = createServer((request, response) => {
+  // A connection that a caller keeps busy would hold the server open for ever.
+  if (isStopping) response.setHeader('connection', 'close');
   route(request).then(
     ([status, body]) => response.writeHead(status).end(body),
     (error: unknown) => {
@@ -53,9 +63,11 @@ console.log(`listening on ${address}`);
 try {
   await Promise.race([stopRequested, worker]);
 } finally {
+  isStopping = true;
   await registration.close(); // 1. Leave the list of instances.
   await sleep(2_000); // 2. Keep serving until the callers have noticed.
-  await once(server.close(), 'close'); // 3. Finish the open requests.
+  setTimeout(() => server.closeAllConnections(), 10_000).unref();
+  await once(server.close(), 'close'); // 3. Finish the open requests, for up to ten seconds.
   stopWorker.abort(); // 4. Finish the running jobs.
   await Promise.allSettled([worker]);
   await store.close(); // 5. Close the store last.

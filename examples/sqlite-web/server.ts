@@ -32,4 +32,10 @@ const server = app.listen(Number(values.port), '127.0.0.1', (error) => {
 });
 
 // Requests in flight finish first. Closing the member then hands its leadership to another process.
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => server.close(() => void db.close()));
+function stop(): void {
+  // A connection that a caller keeps busy would hold the server open for ever.
+  server.prependListener('request', (_request, response) => response.setHeader('connection', 'close'));
+  setTimeout(() => server.closeAllConnections(), 10_000).unref();
+  server.close(() => void db.close());
+}
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, stop);
