@@ -11,7 +11,9 @@ import { afterAll, describe, expect, test } from 'vitest';
 import type { AnyScenario } from '../system/stories.test-support.ts';
 
 const folder = join(root, 'test/dist/simulation-guide');
-const guide = readRepoFile('docs/guides/testing-a-service.md') + readRepoFile('docs/guides/testing-a-protocol.md');
+const guide = ['a-service', 'a-protocol', 'with-a-cluster']
+  .map((name) => readRepoFile(`docs/guides/testing-${name}.md`))
+  .join('');
 
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
@@ -64,8 +66,8 @@ async function expectFixed(scenario: AnyScenario, trace: Trace, seeds: number): 
 }
 
 /** Runs a file with `node --test` and returns its output. */
-async function runNodeTest(cwd: string, file: string): Promise<string> {
-  const { POLDER_SEED: _, ...env } = process.env;
+async function runNodeTest(cwd: string, file: string, seed?: string): Promise<string> {
+  const env = { ...process.env, POLDER_SEED: seed };
   const result = promisify(execFile)(process.execPath, ['--test', '--test-reporter=tap', file], { cwd, env });
   return (await result.catch((error: { stdout: string }) => error)).stdout;
 }
@@ -146,4 +148,25 @@ test('a lock without fencing is found on a simulated cluster, and a guarded writ
   const report = await run(fixed, { from: seed, seeds: 3 });
   expect(report.violations).toEqual([]);
   expect(report.operations.ok).toBeGreaterThan(15);
+});
+
+test('seeded faults find the repeated deposit, replay it, and pass once the class ignores known ids', async () => {
+  const [account] = /^class Account.*?^}/ms.exec(guide) ?? [];
+  const cwd = join(folder, 'account');
+  await mkdir(cwd, { recursive: true });
+  await writeFile(join(cwd, 'account.mts'), `export ${account}`);
+  await writeFile(join(cwd, 'account.test.mjs'), extractBlocks('Seeded faults')[0] ?? '');
+  const output = await runNodeTest(cwd, 'account.test.mjs');
+  const [, failure, seed] =
+    /([\d.]+ ms +Member 1 throws `AssertionError.*?`).*POLDER_SEED=(\d+)/s.exec(output) ?? expect.fail(output);
+  expect(await runNodeTest(cwd, 'account.test.mjs', seed)).toContain(failure);
+  const repaired = `export class Account {
+    deposits = {};
+    apply({ id, deposit }) { return (this.deposits[id] ??= deposit); }
+    view() { return Object.values(this.deposits).reduce((sum, each) => sum + each, 0); }
+    snapshot() { return { ...this.deposits }; }
+    restore(deposits) { this.deposits = deposits; }
+  }`;
+  await writeFile(join(cwd, 'account.mts'), repaired);
+  expect(await runNodeTest(cwd, 'account.test.mjs')).toContain('# pass 1\n# fail 0\n');
 });
