@@ -90,6 +90,17 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     await page.close();
   });
 
+  test('on a phone, a wrong guess is marked, and its correction comes into view', async () => {
+    const page = await lab.open('#lessons/clocks/3', { viewport: { width: 390, height: 664 } });
+    await page.locator('.option').first().click();
+    await page.getByText('Wrong', { exact: true }).waitFor();
+    await page.waitForFunction(
+      () => Number(document.querySelector('.why-not')?.getBoundingClientRect().bottom) <= innerHeight,
+    );
+    expect((await page.locator('.option.wrong').boundingBox())?.y).toBeGreaterThan(0);
+    await page.close();
+  });
+
   test('log lines that precede their causes are highlighted until the log is sorted', async () => {
     const page = await open('#lessons/causality/3');
     const outOfOrderLines = () => page.locator('.joined tr:has(em) td:first-child').allInnerTexts();

@@ -109,22 +109,24 @@ function Quiz(props: QuizProps): JSX.Element {
   const container = useRef<HTMLDivElement>(null);
   const { guess, isAnswerSeen } = getProgress(viewState);
   const correctOption = isAnswerSeen ? player.getCorrectOption() : null;
+  const isGuessWrong = correctOption !== null && guess !== null && guess !== correctOption;
   // A normal effect runs after the next paint, and never if the user has left the step by then.
   useLayoutEffect(() => {
     if (isAnswerSeen) markStepSeen(position.lesson, position.index);
   }, [isAnswerSeen]);
   useEffect(() => {
-    // Moves the focus to the next step's link, so that users who answered by keyboard can continue by keyboard.
-    if (!isAnswerSeen || container.current?.contains(document.activeElement) !== true) return;
-    const usesKeyboard = document.activeElement?.matches(':focus-visible') === true;
-    container.current.querySelector<HTMLElement>('.main')?.focus();
-    // Focusing the link scrolls the picture out of view. Scroll back, unless a keyboard user needs to see the link.
-    if (!usesKeyboard) scrollToPicture();
-  }, [isAnswerSeen]);
-  useEffect(() => {
     // Bring the picture back into view. In a small window, the user had to scroll past it to reach the answers.
     if (guess !== null) scrollToPicture();
   }, [guess]);
+  useEffect(() => {
+    // Moves the focus to the next step's link, so that users who answered by keyboard can continue by keyboard.
+    if (!isAnswerSeen || container.current === null) return;
+    const usesKeyboard = document.activeElement?.matches(':focus-visible') === true;
+    // The picture stays in view, unless a keyboard user needs to see the link, or a wrong guess needs its correction.
+    if (container.current.contains(document.activeElement))
+      container.current.querySelector<HTMLElement>('.main')?.focus({ preventScroll: !usesKeyboard });
+    if (isGuessWrong) container.current.querySelector('.answer')?.scrollIntoView({ block: 'nearest' });
+  }, [isAnswerSeen]);
   return (
     <div ref={container}>
       <h1 class="lead-text" aria-live="polite">
@@ -136,7 +138,7 @@ function Quiz(props: QuizProps): JSX.Element {
           <button
             key={text}
             type="button"
-            class={`act option${i === correctOption ? ' right' : ''}`}
+            class={`act option${i === correctOption ? ' right' : ''}${isGuessWrong && i === guess ? ' wrong' : ''}`}
             aria-keyshortcuts={String(i + 1)}
             aria-pressed={guess === i}
             aria-disabled={guess !== null}
@@ -145,6 +147,7 @@ function Quiz(props: QuizProps): JSX.Element {
             <i aria-hidden="true" />
             <span>{text}</span>
             {i === correctOption && <b>Right</b>}
+            {isGuessWrong && i === guess && <b>Wrong</b>}
             {guess === null && <kbd aria-hidden="true">{i + 1}</kbd>}
           </button>
         ))}

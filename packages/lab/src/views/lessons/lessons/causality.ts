@@ -129,7 +129,7 @@ export const causality: PictureLesson<'clocks'> = {
         { type: 'clock', clock: 'vector' },
         { type: 'highlight', events: [ORDER_AT_C, BACKUP], showsHistory: false },
       ],
-      caption: say`A vector clock counts the known events of ${A}, ${B} and ${C}. It is 2\u00a00\u00a00 at the backup, and 1\u00a02\u00a01 where ${C} gets the order.`,
+      caption: say`A vector clock counts the known events of ${A}, ${B} and ${C}. It is [2,0,0] at the backup, and [1,2,1] where ${C} gets the order.`,
       question: {
         prompt: 'The backup is listed above the order. Could it have affected the order?',
         options: [

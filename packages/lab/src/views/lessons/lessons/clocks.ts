@@ -119,7 +119,7 @@ export const clocks: PictureLesson<'clocks'> = {
       introCues: [{ type: 'clock', clock: 'vector' }],
       caption: say`Now each event has three numbers: how many events of ${A}, of ${B} and of ${C} are known there. This is a vector clock.`,
       question: {
-        prompt: 'The last event of A has 3\u00a02\u00a00. What does A know of C?',
+        prompt: 'The last event of A has [3,2,0]. What does A know of C?',
         options: [
           ['Nothing', ({ end }) => findEvent(end, A, 'Yes')?.vector[C - 1] === 0],
           [
@@ -145,7 +145,7 @@ export const clocks: PictureLesson<'clocks'> = {
     {
       name: 'Neither first',
       introCues: [{ type: 'highlight', events: [sendYes as typeof receiveLunch, noteAtC], showsHistory: false }],
-      caption: say`The answer of ${B} has 2\u00a02\u00a00, and the note of ${C} has 0\u00a00\u00a01.`,
+      caption: say`The answer of ${B} has [2,2,0], and the note of ${C} has [0,0,1].`,
       question: {
         prompt: 'What do these numbers say about the two?',
         options: [

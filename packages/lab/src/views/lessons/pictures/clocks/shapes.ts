@@ -85,7 +85,7 @@ export function diagramShapes(
 }
 
 export function formatTimestamp({ wallTime, lamport, vector }: ClockEvent, clock: Clock): string {
-  return clock === 'wall' ? wallTime : clock === 'lamport' ? String(lamport) : vector.join('\u2009');
+  return clock === 'wall' ? wallTime : clock === 'lamport' ? String(lamport) : vector.join(',');
 }
 
 const ARROW_GAP = 13;
