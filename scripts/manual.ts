@@ -8,21 +8,13 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, write
 import { tmpdir } from 'node:os';
 import { dirname, join, posix } from 'node:path';
 import { documentationPages, readRepoFile, root } from '@polder/test-support/tree';
-import type { Browser } from 'playwright-core';
-import { chromiumPath, launch } from '../test/browser/chromium/chromium.ts';
+import { replaceDiagrams } from '../packages/lab/diagrams.ts';
 import { API_PAGE } from './api-index.ts';
 import { buildApiReference } from './api-reference.ts';
-import { replaceDiagrams } from './diagrams.ts';
 import type { Site } from './manual-config.ts';
 import { buildFileUrl, type Repository, readRepository, rewriteLinks } from './repository.ts';
 
-const TOOLS = [
-  'vitepress@1.6.4',
-  '@mermaid-js/tiny@12.4.0',
-  'typedoc@0.28.20',
-  'typedoc-plugin-missing-exports@4.1.4',
-  'typescript@5.9.3',
-];
+const TOOLS = ['vitepress@1.6.4', 'typedoc@0.28.20', 'typedoc-plugin-missing-exports@4.1.4', 'typescript@5.9.3'];
 const INDEX_PAGE = 'docs/README.md';
 /** The address at which `polder lab` serves the lab. */
 const LOCAL_LAB = 'http://127.0.0.1:7653/';
@@ -74,12 +66,7 @@ function linkApiNames(page: string, urls: ReadonlyMap<string, string>): string {
 }
 
 /** Builds the manual into `outDir`, to be served at `home` plus `manual/`. Needs a build of the packages, and the npm registry. */
-export async function buildManual(
-  browser: Browser,
-  outDir: string,
-  repository: Repository,
-  home: string,
-): Promise<void> {
+export async function buildManual(outDir: string, repository: Repository, home: string): Promise<void> {
   // Build outside the checkout, so that the tools do not resolve this project's newer Vite and TypeScript.
   const folder = mkdtempSync(join(tmpdir(), 'polder-manual-'));
   const run = (command: string, ...args: string[]) =>
@@ -90,14 +77,12 @@ export async function buildManual(
     const source = join(folder, 'pages');
     const pages = copyPages(source, repository, home);
     const apiUrls = await buildApiReference(folder, join(folder, 'api'), `${home}manual/`);
-    const browserPage = await browser.newPage();
-    await browserPage.addScriptTag({ path: join(folder, 'node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js') });
     for (const page of pages) {
       const path = join(source, page);
-      const text = await replaceDiagrams(browserPage, path, readFileSync(path, 'utf8'));
+      const save = (name: string, svg: string) => writeFileSync(join(dirname(path), name), svg);
+      const text = replaceDiagrams(posix.basename(page, '.md'), readFileSync(path, 'utf8'), save);
       writeFileSync(path, page === toSitePath(API_PAGE) ? linkApiNames(text, apiUrls) : text);
     }
-    await browserPage.close();
     const { version } = JSON.parse(readRepoFile('package.json')) as { version: string };
     const sidebar = parseSidebar(readFileSync(join(source, 'index.md'), 'utf8'));
     writeConfig(source, { home, repository: repository.url, version, sidebar });
@@ -126,17 +111,7 @@ async function main(): Promise<void> {
     console.error('npm run build && npm run site && npm run manual');
     process.exit(1);
   }
-  const chromium = chromiumPath();
-  if (chromium === null) {
-    console.error('Drawing the diagrams requires Chromium. Install it, or point CHROMIUM_PATH at Chromium or Chrome.');
-    process.exit(1);
-  }
-  const browser = await launch(chromium);
-  try {
-    await buildManual(browser, join(SITE, 'manual'), repository, home);
-  } finally {
-    await browser.close();
-  }
+  await buildManual(join(SITE, 'manual'), repository, home);
   console.log(`${SITE} now contains the manual, to be served at ${home}manual/.`);
 }
 

@@ -1,5 +1,5 @@
 /** Builds the page into `dist/`, as static files that work under any base path. */
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type Plugin } from 'vite';
 import { renderManual } from './manual-pages.ts';
@@ -74,7 +74,7 @@ function staticPagesPlugin(): Plugin {
       if (lab?.type !== 'asset' || lesson?.type !== 'asset') throw new Error('The bundle lacks an HTML template.');
       const templates = { lab: String(lab.source), lesson: String(lesson.source) };
       const publicUrl = githubPagesUrl(process.env['GITHUB_REPOSITORY']);
-      const manual = publicUrl === null ? renderManual(templates.lesson, readManual()) : [];
+      const manual = publicUrl === null ? renderManual(templates.lesson, `${folder}../../docs`) : [];
       for (const [fileName, source] of [...renderPages(templates, publicUrl), ...manual]) {
         const existingAsset = bundle[fileName];
         if (existingAsset?.type === 'asset') existingAsset.source = source;
@@ -82,10 +82,4 @@ function staticPagesPlugin(): Plugin {
       }
     },
   };
-}
-
-function readManual(): Map<string, string> {
-  const docs = `${folder}../../docs`;
-  const paths = readdirSync(docs, { recursive: true, encoding: 'utf8' }).filter((path) => path.endsWith('.md'));
-  return new Map(paths.map((path) => [path.replaceAll('\\', '/'), readFileSync(`${docs}/${path}`, 'utf8')]));
 }

@@ -1,28 +1,21 @@
-/** Builds the website's manual and API reference. Needs Chromium, and access to the npm registry. */
+/** Builds the website's manual and API reference. Needs access to the npm registry. */
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { readEntryPoints } from '../../scripts/api-index.ts';
 import { buildManual } from '../../scripts/manual.ts';
-import { chromiumPath, launch } from '../browser/chromium/chromium.ts';
 
 const HOME = 'https://pages.example/polder/';
-const chromium = chromiumPath();
 
-describe.skipIf(chromium === null)('the website', () => {
+describe('the website', () => {
   let folder = '';
   const read = (path: string) => readFileSync(join(folder, path), 'utf8');
 
   beforeAll(async () => {
     folder = temporaryDirectory();
-    const browser = await launch(chromium as string);
     const repository = { url: 'https://git.example/owner/polder', commit: 'abc' };
-    try {
-      await buildManual(browser, folder, repository, HOME);
-    } finally {
-      await browser.close();
-    }
+    await buildManual(folder, repository, HOME);
   }, 600_000);
 
   test('has every page and image that it links to', () => {

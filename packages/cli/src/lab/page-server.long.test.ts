@@ -96,3 +96,13 @@ test('serves a file only at its unguessable URL', async () => {
   }
   expect(() => prepareFiles('/missing', null)).toThrow(/^Cannot read \/missing: no such file or directory$/);
 });
+
+// A lab that is built for a website links to the manual there.
+test.skipIf(process.env['GITHUB_REPOSITORY']).each([
+  ['concepts-consensus', /<img src="(.*?)"/, 'sync entry 7'],
+  ['start-lab', /<img src="(.*?)"/, 'PNG'],
+  ['guides-service', /href="([^"]*service\.ts[^"]*)"/, 'createServer'],
+])('serves the diagram, picture or example of the page %s', async (name, pattern, content) => {
+  const read = async (file = '') => (await fetch(`${page.url}docs/${file}`)).text();
+  expect(await read(pattern.exec(await read(`${name}.html`))?.[1])).toContain(content);
+});

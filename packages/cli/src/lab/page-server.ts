@@ -14,6 +14,7 @@ const CONTENT_TYPES: Readonly<Record<string, string>> = {
   '.js': 'text/javascript; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
   '.svg': 'image/svg+xml',
+  '.png': 'image/png',
 };
 
 /** The page may load only its own files. `index.html` repeats the policy, in case another server hosts the page. */
@@ -28,6 +29,9 @@ const CONTENT_SECURITY_POLICY = [
   "form-action 'none'",
   "frame-ancestors 'none'",
 ].join('; ');
+
+/** A diagram carries its styles within itself. */
+const SVG_POLICY = "default-src 'none'; style-src 'unsafe-inline'";
 
 const HEADERS = {
   'content-security-policy': CONTENT_SECURITY_POLICY,
@@ -119,6 +123,7 @@ export async function servePage(
       'content-type': file.type,
       'content-length': file.content.length,
       'cache-control': cacheControl,
+      ...(file.type === CONTENT_TYPES['.svg'] && { 'content-security-policy': SVG_POLICY }),
     };
     response.writeHead(200, { ...HEADERS, ...metadata }).end(request.method === 'HEAD' ? undefined : file.content);
   });
