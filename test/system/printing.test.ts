@@ -47,10 +47,9 @@ test('every result that has an entry shows its text', async () => {
 
 test('binary keys, binary values and ids lose nothing in JSON', async () => {
   const lease = await store.lease({ ttl: '1m' });
-  const key = Uint8Array.of(255, 1);
-  await store.put(key, Uint8Array.of(0, 254), { lease });
-  expect(throughJson(await store.get(key)).entry).toMatchObject({
-    keyBase64: '/wE=',
+  await member.put(Uint8Array.of(98, 255), Uint8Array.of(0, 254), { lease: lease.id });
+  expect(throughJson(await store.range({ prefix: 'b' })).entries[0]).toMatchObject({
+    keyBase64: 'Yv8=',
     base64: 'AP4=',
     lease: `${lease.id}`,
   });
