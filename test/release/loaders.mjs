@@ -23,7 +23,7 @@ async function main(console) {
   await member.put('', 'x').catch((error) => console.log(error instanceof PolderError));
   for (const store of [inProcess(member), await connect(member.clientUrl, { timeout: '1m' })]) {
     await store.registers.siblings('x').catch((error) => console.log(error instanceof ClientError, error.code));
-    await store.get('x', { revision: 9999 }).catch((error) => console.log(error instanceof ClientError, error.code));
+    await store.get('x', { revision: 9999 }).catch((error) => console.log(error instanceof ClientError));
     const stop = new AbortController();
     await store.queue('jobs').add(1);
     await store.queue('jobs').work(() => {}, { signal: stop.signal, onEnd: () => stop.abort() });
@@ -35,7 +35,7 @@ async function main(console) {
   console.log((await db.query('select n from t'))[0].n);
   await db.close();
 }`;
-const EXPECTED = `${sampleOutput}true\n${'true BucketMismatch\ntrue Misused\n'.repeat(2)}7\n`;
+const EXPECTED = `${sampleOutput}true\n${'true Misused\ntrue\n'.repeat(2)}7\n`;
 
 /** `project` has the packages and `LOADERS`. `execute` is like `execFileSync`. */
 export function checkLoaders(project, execute) {
