@@ -1,6 +1,9 @@
 /** What differs between a test cluster of the store and one of a user's state machine. */
 import type { inProcess } from '@polder/client';
 import { decodeStoreCommand, type StoreCommand } from '@polder/core/kv/internal';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
+import { withTimeoutMs } from '../../base/duration.ts';
+import { type CallOptions, retryWhileRejected } from '../../host/calls.ts';
 import type { HostedMember } from '../../host/hosted-member.ts';
 import type { LocalNetwork } from '../../host/local-network.ts';
 import type { MemberEnvironment } from '../../host/options.ts';
@@ -60,9 +63,9 @@ export function createMachineKind<Command, Result, State, View>({
     start: (options, environment) =>
       startReplicated(options as ReplicatedOptions<Command, Result, State, View>, environment),
     createClient: (members) => ({
-      propose: async (...input) => members.running().propose(...input),
-      proposeAt: async (...input) => members.running().proposeAt(...input),
-      read: async (query, options) => members.running().read(query, options),
+      propose: (command, options) => untilServed(options, (limits) => members.running().propose(command, limits)),
+      proposeAt: (command, options) => untilServed(options, (limits) => members.running().proposeAt(command, limits)),
+      read: (query, options) => untilServed(options, (limits) => members.running().read(query, limits)),
       readLocal: (query) => members.running().readLocal(query),
     }),
     probe: (member, signal) => member.read(() => true, { signal }),
@@ -75,4 +78,17 @@ export function createMachineKind<Command, Result, State, View>({
       return 'command' in envelope ? { command: codec.decode(envelope.command.slice()) } : null;
     },
   };
+}
+
+/** A member that is cut off or down refuses at once. Given a timeout, a client waits for it, as that of the store does. */
+async function untilServed<Options extends CallOptions, Value>(
+  options: Options | undefined,
+  attempt: (options: Options | undefined) => Promise<Value>,
+): Promise<Value> {
+  const limits = options && withTimeoutMs(options);
+  if (!limits?.timeoutMs) return attempt(options);
+  const retry = { code: 'NoLeader', timeoutMs: limits.timeoutMs, intervalMs: 20 };
+  return retryWhileRejected(SYSTEM_CLOCK, retry, (timeoutMs) =>
+    attempt({ ...limits, timeoutMs: Math.max(1, timeoutMs) }),
+  );
 }

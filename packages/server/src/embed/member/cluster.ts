@@ -220,7 +220,15 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
   async #addMember(name: string, options: MemberOptions): Promise<void> {
     const members = this.names.map((each, index) => ({ name: each, id: index + 1 }));
     const volumes = { consensus: new MemoryVolume(), registers: new MemoryVolume() };
-    const start = () => this.#kind.start({ ...options, name, members, network: this.#network }, { volumes });
+    const start = async (): Promise<HostedMember> => {
+      const member = await this.#kind.start({ ...options, name, members, network: this.#network }, { volumes });
+      // A member also stops by itself, for example if its state machine throws.
+      void member.stopped.then(() => {
+        const slot = this.#slots.get(name);
+        if (slot?.member === member) slot.isDown = true;
+      });
+      return member;
+    };
     const running = (): HostedMember => {
       const { member, isDown } = this.#findSlot(name);
       if (isDown)

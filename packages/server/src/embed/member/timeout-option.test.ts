@@ -4,6 +4,7 @@ import type { CallOptions } from '../../host/calls.ts';
 import { LocalNetwork } from '../../host/local-network.ts';
 import { replicatedSqlite } from '../../sqlite/index.ts';
 import { startReplicated } from '../state-machine/replicated.ts';
+import { startCluster } from './cluster.ts';
 import { startMember } from './member.ts';
 
 // No peer ever starts, and the member's own limit is an hour, so only the caller's limit ends a call.
@@ -44,4 +45,11 @@ test.each(
 test('a timeout names its time with the unit', async () => {
   await expect(member.put('k', 'v', { timeout: 5 })).rejects.toThrow(/after \d ms/);
   await expect(member.get('k', { timeout: 5 })).rejects.toThrow(/within \d ms/);
+});
+
+test('with a timeout, the client of a test cluster waits for its member', async () => {
+  await using cluster = await startCluster({ members: 1, stateMachine });
+  await cluster.fail('m1');
+  const [result] = await Promise.all([cluster.client('m1').propose(7, { timeout: '1m' }), cluster.recover('m1')]);
+  expect(result).toBe(7);
 });

@@ -9,6 +9,7 @@ import { requireFinished, requireSync } from './callbacks.ts';
 import { concatBytes, encodeAll, type StateCodec } from './codec/codec.ts';
 import { isExtendedFormat } from './codec/exact-decoding.ts';
 import { CANONICAL_MODES, type EncodingOptions } from './codec/exact-encoding.ts';
+import { EXTENDED_HEADER } from './codec/tokens.ts';
 import type { ApplyContext, ReplicatedStateMachine, ValueCodec } from './state-machine.ts';
 
 export interface MachineCodecs<Command, Result, State> {
@@ -53,7 +54,7 @@ function assertSameBytes(problem: string, expected: Uint8Array, actual: Uint8Arr
   if (equalBytes(expected, actual)) return;
   const show = (bytes: Uint8Array): string => {
     try {
-      return text(bytes.subarray(0, 200));
+      return text(bytes.subarray(isExtendedFormat(bytes) ? EXTENDED_HEADER.length : 0, 200));
     } catch {
       return `${bytes.length} bytes`;
     }

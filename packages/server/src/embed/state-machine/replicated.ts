@@ -171,7 +171,7 @@ export const UNSUPPORTED_OPTIONS = {
 };
 /** Translates the snapshot options into the driver's thresholds (`sizes`). `environment.sizes` takes precedence. */
 export function withSnapshotOptions(
-  { snapshots = {} }: MachineOptions<never>,
+  { snapshots = {}, consensus }: MachineOptions<never> & Pick<EmbeddedOptions, 'consensus'>,
   environment: MemberEnvironment,
 ): MemberEnvironment {
   const { everyEntries, everyBytes, keepEntries } = snapshots;
@@ -180,6 +180,10 @@ export function withSnapshotOptions(
     ...(everyBytes === undefined ? {} : { snapshotBytes: everyBytes }),
     ...(keepEntries === undefined ? {} : { trailingEntries: keepEntries }),
   };
+  if (consensus === 'pbft' && Object.keys(sizes).length > 0)
+    process.emitWarning('PBFT ignores the option snapshots, and takes one at each checkpoint.', {
+      code: 'UnknownOption',
+    });
   return { ...environment, sizes: { ...sizes, ...environment.sizes } };
 }
 
