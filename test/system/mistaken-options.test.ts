@@ -34,3 +34,20 @@ test.each([
   const policy = bulkhead({ limit: 1, queue });
   await expect(Promise.all([1, 2, 3].map(() => policy.run(async () => {})))).rejects.toThrow(advice);
 });
+
+test('a span with a stray field warns in a read, and deletes nothing', async () => {
+  await using cluster = await startCluster({ members: 1 });
+  const store = cluster.client('m1');
+  const warnings = collectWarnings();
+  await store.put('z', '');
+  const span = { from: 'a', too: 'b' };
+  await expect(store.delete(span)).rejects.toMatchObject({ code: 'Misused' });
+  expect((await store.range(span)).count).toBe(1);
+  expect(warnings).toEqual([expect.stringContaining('no field "too"')]);
+});
+
+test('a transaction that has used up its time sends no commit', async () => {
+  await using cluster = await startCluster({ members: 1 });
+  const late = cluster.client('m1').transact(async (t) => t.put('a', ''), { timeout: 0 });
+  await expect(late).rejects.toMatchObject({ code: 'Timeout', outcome: 'notApplied' });
+});

@@ -14,6 +14,7 @@ import { abortError } from '../support/deadline.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { argumentTypeError, misuseError } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';
+import { makePrintable } from '../support/printing.ts';
 import { inSendSpan, type SendSpan } from '../telemetry/jobs.ts';
 import { activeTraceparent } from '../telemetry/spans.ts';
 import { addAll, type StartedAdd } from './add-all.ts';
@@ -62,6 +63,14 @@ class StoredQueue<T> implements Queue<T> {
     this.#rate = rate;
     this.#queues = queues;
     this.#name = name;
+  }
+
+  get name(): string {
+    return this.#name;
+  }
+
+  static {
+    makePrintable(this.prototype, ['name']);
   }
 
   async add(value: T, options: WithDate<AddOptions> = {}): ReturnType<Queue<T>['add']> {

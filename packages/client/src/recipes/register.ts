@@ -5,6 +5,7 @@ import { abortError, unlessAborted, withDeadline } from '../support/deadline.ts'
 import { toMilliseconds, toTtlMs } from '../support/duration.ts';
 import { ClientError, misuseError } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
+import { makePrintable } from '../support/printing.ts';
 import { SERVICES_PREFIX } from './follow.ts';
 import { checkName, toJson } from './shared/arguments.ts';
 import { asLongRunning, type RecipeContext, retryUntilAnswered, trackPendingWork } from './shared/context.ts';
@@ -63,6 +64,14 @@ class ServiceRegistration implements Registration {
     this.#key = key;
     this.#json = json;
     this.#ttlMs = ttlMs;
+  }
+
+  get key(): string {
+    return this.#key;
+  }
+
+  static {
+    makePrintable(this.prototype, ['key']);
   }
 
   timeoutError(timeoutMs: number): ClientError {

@@ -218,12 +218,13 @@ export class RegisterCall {
   }
 
   #finalError(): ClientError {
-    const {
-      code = 'Timeout',
-      message = `There was no response within ${this.#timeoutMs} ms.`,
-      cause,
-    } = this.#lastError ?? {};
-    return new ClientError(code, this.#outcome, `${message} ${describeOutcome(this.#outcome)}`, { cause });
+    const { code = 'Timeout', message = 'There was no response.', cause } = this.#lastError ?? {};
+    return new ClientError(
+      code,
+      this.#outcome,
+      `${message} The timeout was ${this.#timeoutMs} ms. ${describeOutcome(this.#outcome)}`,
+      { cause },
+    );
   }
 }
 

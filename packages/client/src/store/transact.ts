@@ -173,6 +173,7 @@ class Attempt implements Transaction {
     const writes = [...this.#writes.values()];
     // A read-only transaction needs no commit, because all its reads saw one revision.
     if (writes.length + this.#includedConditions.length === 0) return true;
+    if (requestOptions().timeout === 0) throw new ClientError('Timeout', 'notApplied', 'No time was left to commit.');
     const conditions = [...this.#readConditions.values(), ...this.#includedConditions];
     const result = await (markers === null
       ? this.#store.txn(conditions, writes, [], requestOptions()).catch(nullIfLeaseLost)

@@ -1,5 +1,6 @@
 import { parseDuration } from '@polder/resilience/duration';
 import { describeType, misuseError } from './error.ts';
+import { warnOnce } from './warnings.ts';
 
 /** '5s', '200ms', or milliseconds. */
 export type Duration = number | string;
@@ -25,16 +26,14 @@ export function toMilliseconds(duration: Duration, subject: string): number {
 
 /** Servers count a lease's TTL in whole seconds. */
 export const MIN_TTL_MS = 1_000;
-const functionsWarnedOfTtl = new Set<string>();
 
 /** Converts the TTL of a lease to milliseconds. Warns once if a bare number was probably meant as seconds. */
 export function toTtlMs(ttl: Duration, functionName: string): number {
   const subject = `The option ttl of ${functionName}`;
   const ms = toMilliseconds(ttl, subject);
-  if (typeof ttl === 'number' && ms < MIN_TTL_MS && !functionsWarnedOfTtl.has(functionName)) {
-    functionsWarnedOfTtl.add(functionName);
+  if (typeof ttl === 'number' && ms < MIN_TTL_MS) {
     const message = `${subject} is ${ms} ms, which is less than any lease lasts. For seconds, write "${ms}s".`;
-    globalThis.process?.emitWarning(message, { code: 'TtlTooShort' });
+    warnOnce('TtlTooShort', functionName, message);
   }
   return ms;
 }
