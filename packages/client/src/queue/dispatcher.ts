@@ -173,7 +173,7 @@ export class Dispatcher<T> {
     // More jobs may have ended during the reads.
     const demand = this.#computeDemand();
     if (demand.total === 0 || this.#parking.isParked) return [];
-    const { jobsToClaim, retryInMs } = this.#select(this.#parking.limitPrefetch(demand));
+    const { jobsToClaim, retryInMs } = this.#select(this.#parking.limitDemand(demand, this.#slots.busyMs));
     this.claiming = jobsToClaim.map(({ entry }) => entry);
     if (jobsToClaim.length === 0) this.alarm.scheduleIn(this.#index.isLive ? retryInMs : Math.min(retryInMs, POLL_MS));
     if (jobsToClaim.length === 0 && this.#slots.isIdle) this.#parking.parkUnlessNeeded(this.#claimLatencyMs);
@@ -203,6 +203,7 @@ export class Dispatcher<T> {
     const selectionContext = {
       rank,
       workerCount,
+      reshardedAtMs: registration.reshardedAtMs,
       hasLiveView: this.#index.isLive,
       nowMs,
       claimLatencyMs: this.#claimLatencyMs,

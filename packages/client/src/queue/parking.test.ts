@@ -2,12 +2,12 @@ import { expect, test, vi } from 'vitest';
 import { startVirtualStore } from '../testing/virtual-store.ts';
 
 /** Starts idle workers, each in its own process. A job's value is its duration. */
-async function startWorkers(count: number) {
+async function startWorkers(count: number, concurrency = 1) {
   const { store, connect, clock } = startVirtualStore();
   const queue = store.queue<number>('mail');
   const startedMs: number[] = [];
   const workers = Array.from({ length: count }, () => {
-    const worker = { ...connect(), events: 0, stop: new AbortController() };
+    const worker = { ...connect(), events: 0, jobs: 0, stop: new AbortController() };
     const { client } = worker;
     client.minLatencyMs = 1;
     const watch = client.watch.bind(client);
@@ -17,8 +17,10 @@ async function startWorkers(count: number) {
         yield event;
       }
     };
-    const run = ({ value }: { value: number }) => (startedMs.push(clock.monotonicMs()), clock.sleep(value));
-    void worker.store.queue<number>('mail').work(run, { signal: worker.stop.signal });
+    const run = ({ value }: { value: number }) => (
+      worker.jobs++, startedMs.push(clock.monotonicMs()), clock.sleep(value)
+    );
+    void worker.store.queue<number>('mail').work(run, { concurrency, signal: worker.stop.signal });
     return worker;
   });
   await clock.sleep(3_000);
@@ -88,6 +90,27 @@ test.each([0, 100])(
     expect(await burst(6, 2_000, { after })).toBe(6);
   },
 );
+
+test('a busy worker with free slots leaves new jobs to the parked ones', async () => {
+  const { burst, workers, flow } = await startWorkers(12, 10);
+  expect(await flow()).toBe(12);
+  for (const worker of workers) worker.jobs = 0;
+  for (let job = 0; job < 12; job++) expect(await burst(1, 200)).toBe(1);
+  expect(workers.filter(({ jobs }) => jobs > 0).length).toBeGreaterThanOrEqual(11);
+});
+
+test('a burst that four workers could hold spreads over all', async () => {
+  const { burst, workers } = await startWorkers(12, 10);
+  expect(await burst(36, 200)).toBe(36);
+  expect(workers.filter(({ jobs }) => jobs === 0 || jobs > 6)).toEqual([]);
+});
+
+test('busy workers use their free slots if the parked ones are dead', async () => {
+  const { burst, workers, flow } = await startWorkers(12, 10);
+  await flow();
+  for (const { client, jobs } of workers) if (jobs === 0) client.kill();
+  expect(await burst(40)).toBe(40);
+});
 
 test('parked workers replace those that stop', async () => {
   const { flow, listWatchers, clock } = await startWorkers(9);

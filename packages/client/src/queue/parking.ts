@@ -7,7 +7,7 @@
 import { LinkedController } from '../support/linked-controller.ts';
 import type { Alarm } from './alarm.ts';
 import type { WorkerScope } from './maintenance-task.ts';
-import type { ReadyIndex } from './ready-index.ts';
+import type { Candidate, ReadyIndex } from './ready-index.ts';
 import { pollScheduler, startScheduler } from './scheduler.ts';
 import type { Demand } from './selection.ts';
 
@@ -20,6 +20,9 @@ const MIN_POLL_MS = 100;
 /** A job is left waiting if it is still ready after this many claims could have taken it. */
 const UNPARK_AFTER_CLAIMS = 4;
 const MAX_UNPARK_DELAY_MS = 400;
+/** A worker that has been busy for this long leaves new jobs to idle ones, until those have had time to unpark. */
+const BUSY_AFTER_MS = 50;
+const YIELD_MS = MAX_UNPARK_DELAY_MS + MIN_POLL_MS;
 /**
  * Parking and unparking send an event to every worker. So the time for which a worker stays active doubles whenever it
  * was parked for less than `MAX_ACTIVE_MS`.
@@ -93,12 +96,19 @@ export class Parking {
     this.#enter('watching');
   }
 
-  /** Leaves the parked workers their share of a burst, which they would not see if the active ones prefetched it. */
-  limitPrefetch(demand: Demand): Demand {
+  /**
+   * A free slot need not be free capacity. So until the parked workers have had time to come, a worker takes one job,
+   * or none if it is busy. Later it prefetches only its share. `busyMs` is null if it runs no job.
+   */
+  limitDemand({ freeSlots, total }: Demand, busyMs: number | null): Demand {
     const { parkedCount, workerCount } = this.#scope.registration;
-    if (parkedCount === 0) return demand;
-    const share = Math.floor(this.#index.size / (workerCount + parkedCount));
-    return { ...demand, total: Math.min(demand.total, Math.max(demand.freeSlots, share)) };
+    if (parkedCount === 0) return { freeSlots, total };
+    const { size, hasMore } = this.#index;
+    const mayUnpark = !hasMore && !this.#isDue(getFirstSeenMs(this.#index.lanes().flat()) + YIELD_MS);
+    const isBusy = busyMs !== null && (busyMs > BUSY_AFTER_MS || size > 1);
+    const share = Math.floor(size / (workerCount + parkedCount));
+    const limit = mayUnpark ? Number(!isBusy) : Math.max(freeSlots, share);
+    return { freeSlots: Math.min(freeSlots, limit), total: Math.min(total, limit) };
   }
 
   /** Returns the time from which the jobs in the view need this worker, unless others claim them. */
@@ -109,7 +119,7 @@ export class Parking {
     if (jobs.length === 0) return Number.POSITIVE_INFINITY;
     // As many workers as there are jobs unpark at a time.
     const delayMs = UNPARK_AFTER_CLAIMS * claimLatencyMs * (1 + Math.floor(linePosition / jobs.length));
-    return Math.min(...jobs.map(({ firstSeenMs }) => firstSeenMs)) + Math.min(delayMs, MAX_UNPARK_DELAY_MS);
+    return getFirstSeenMs(jobs) + Math.min(delayMs, MAX_UNPARK_DELAY_MS);
   }
 
   #unpark(): void {
@@ -146,4 +156,8 @@ export class Parking {
   #nowMs(): number {
     return this.#scope.context.clock.monotonicMs();
   }
+}
+
+function getFirstSeenMs(jobs: readonly Candidate[]): number {
+  return Math.min(...jobs.map(({ firstSeenMs }) => firstSeenMs));
 }

@@ -43,6 +43,8 @@ export class Registration {
   workerCount = 1;
   /** The number of other workers that are parked. */
   parkedCount = 0;
+  /** When one of them last unparked, by the monotonic clock. */
+  reshardedAtMs = Number.NEGATIVE_INFINITY;
   /** The position that this worker has, or would have, among the parked workers. */
   linePosition = 0;
   /** The number of other workers that are active, or parked before `linePosition`. */
@@ -126,6 +128,7 @@ export class Registration {
       );
       const activePeers = peers.filter((entry) => entry.bytes.length === 0);
       const parkedPeers = peers.filter(isParked);
+      if (parkedPeers.length < this.parkedCount) this.reshardedAtMs = this.#context.clock.monotonicMs();
       this.parkedCount = parkedPeers.length;
       this.linePosition = parkedPeers.filter((entry) => hashLease(entry.lease) < ownHash).length;
       this.workersAhead = activePeers.length + this.linePosition;

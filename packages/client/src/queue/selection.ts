@@ -28,6 +28,8 @@ export interface SelectionContext {
    */
   readonly hasLiveView: boolean;
   readonly nowMs: number;
+  /** When the jobs last got new owners, who need their time to claim them. */
+  readonly reshardedAtMs?: number;
   /** Estimated time that a worker needs to claim a job. */
   readonly claimLatencyMs: number;
 }
@@ -47,7 +49,7 @@ export function selectJobs(
   demand: Demand,
   context: SelectionContext,
 ): Selection {
-  const { rank, workerCount, hasLiveView, nowMs, claimLatencyMs } = context;
+  const { rank, workerCount, hasLiveView, nowMs, claimLatencyMs, reshardedAtMs = -Infinity } = context;
   const rankDistance = ({ shardHash }: Candidate): number =>
     (rank - ownerRank(shardHash, workerCount) + workerCount) % workerCount;
   const msUntilClaimable = (candidate: Candidate): number => {
@@ -57,7 +59,7 @@ export function selectJobs(
     // The delay without a live view is uncapped: a cap would make all workers compete for the same jobs whenever the
     // store is slow. A worker with free slots skips this delay, and steals immediately.
     const staleViewDelayMs = STEAL_AFTER_MS + 2 * claimLatencyMs * distance;
-    return candidate.firstSeenMs + (hasLiveView ? liveViewDelayMs : staleViewDelayMs) - nowMs;
+    return Math.max(candidate.firstSeenMs, reshardedAtMs) + (hasLiveView ? liveViewDelayMs : staleViewDelayMs) - nowMs;
   };
   const byRankDistance = (a: Candidate, b: Candidate): number => rankDistance(a) - rankDistance(b);
   const jobsToClaim: Candidate[] = [];

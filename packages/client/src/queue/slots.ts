@@ -79,6 +79,12 @@ export class Slots<T> {
     return this.#running.size + this.#prefetched.length === 0;
   }
 
+  /** How long the oldest running job has run, or null if none does. */
+  get busyMs(): number | null {
+    const [oldest] = this.#running.keys();
+    return oldest === undefined ? null : this.#clock.monotonicMs() - oldest.sinceMs;
+  }
+
   get heldJobs(): readonly JobEntry[] {
     return [...this.#running.keys(), ...this.#prefetched].map(({ job }) => job.entry);
   }
