@@ -7,10 +7,11 @@ import type { GrpcClient } from '../grpc/client.ts';
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
 import { waitAtMost } from '../support/deadline.ts';
 import { ClientError, misuseError } from '../support/error.ts';
+import { SLOW_CALL_MS, SLOW_FACTOR } from '../transport/http2/call-history.ts';
 import { dialInTurn, openConnection } from '../transport/http2/dialer.ts';
 import type { Endpoint } from '../transport/http2/endpoints.ts';
 import { type FailoverOptions, toConnectError } from '../transport/http2/failover.ts';
-import { type MemberConnection, SLOW_CALL_MS, SLOW_FACTOR } from '../transport/http2/member-connection.ts';
+import type { MemberConnection } from '../transport/http2/member-connection.ts';
 import { type CallEnvironment, type MemberSource, SERVICE } from './member-source.ts';
 
 const PROBE_TIMEOUT_MS = 2_000;

@@ -9,6 +9,8 @@ export class PeerRecord {
   /** When the latest message of a protocol arrived. Keep-alives do not count: they also cross a blocked link. */
   messageAtMs = -Infinity;
   readonly roundTripsMs = new RecentSamples();
+  /** The shortest round trip. A pause or a queue only adds to it. */
+  distanceMs = Infinity;
   /** The upper quartile of the peer's own delay, from its latest ping. */
   reportedDelayMs = Infinity;
 }

@@ -4,8 +4,9 @@
  */
 import type { Clock } from '../../support/clock.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
+import { RECHECK_MS, SLOW_CALL_MS, SLOW_FACTOR, type SlowSpell } from './call-history.ts';
 import type { Endpoint, Endpoints } from './endpoints.ts';
-import { type MemberConnection, SLOW_CALL_MS, SLOW_FACTOR } from './member-connection.ts';
+import type { MemberConnection } from './member-connection.ts';
 
 /** The mean of the shortest time between two rounds of reads. */
 const ROUND_MS = 250;
@@ -15,10 +16,6 @@ const READ_TIMEOUT_MS = 5_000;
 const SAMPLE_COUNT = 7;
 /** Long enough for a slow leader to hand over. Until it has, all members are slow. */
 const COMPARISON_MS = 20_000;
-const MAX_PAUSE_MS = 600_000;
-/** Slow calls are mere outliers if they are this far apart, in time and in calls. */
-const OUTLIER_GAP_MS = 1_000;
-const OUTLIER_GAP_CALLS = 10;
 
 export interface MemberComparisonOptions {
   readonly clock: Clock;
@@ -83,8 +80,8 @@ interface Comparison {
 
 export class MemberComparison {
   readonly #options: MemberComparisonOptions;
-  /** The connection whose calls are slow, and its state at the last round. */
-  #suspect: { connection: MemberConnection; timer: ReadTimer; atMs: number; callCount: number } | null = null;
+  /** The latest slow calls, and the reads on their connection. */
+  #suspect: { spell: SlowSpell; timer: ReadTimer } | null = null;
   #running: Comparison | null = null;
   #nextRoundAtMs = 0;
   /** After a comparison, reads may take `toleratedMs` for a while without causing another. */
@@ -98,19 +95,19 @@ export class MemberComparison {
   onSlowCall(connection: MemberConnection): void {
     const { clock } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (nowMs < this.#nextRoundAtMs) return;
+    const { spell } = connection.history;
+    if (spell === null || nowMs < this.#nextRoundAtMs) return;
     this.#nextRoundAtMs = nowMs + ROUND_MS * (0.5 + clock.random());
-    const last = this.#suspect;
-    const { callCount } = connection;
-    const isNew =
-      last?.connection !== connection ||
-      (nowMs > last.atMs + OUTLIER_GAP_MS && callCount > last.callCount + OUTLIER_GAP_CALLS);
-    const timer = isNew ? new ReadTimer(Promise.resolve(connection), clock) : last.timer;
-    this.#suspect = { connection, timer, atMs: nowMs, callCount };
-    if (isNew) return this.#running?.controller.abort();
+    if (this.#suspect?.spell !== spell) {
+      this.#suspect = { spell, timer: new ReadTimer(Promise.resolve(connection), clock) };
+      if (this.#running !== null) return this.#running.controller.abort();
+    }
+    const { timer } = this.#suspect;
     if (this.#running === null && this.#isSuspicious(timer))
       this.#begin(connection, timer.samplesMs.slice(-SUSPICIOUS_READS));
-    void (this.#running === null ? timer.sample() : this.#sampleAll(this.#running));
+    if (this.#running !== null) void this.#sampleAll(this.#running);
+    else if (timer.getNthLongestMs(1, Infinity) <= SLOW_CALL_MS) connection.history.accept(nowMs);
+    else void timer.sample();
   }
 
   async #sampleAll({ own, rivals, controller: { signal } }: Comparison): Promise<void> {
@@ -142,6 +139,7 @@ export class MemberComparison {
     this.#running = { endpoint: connection.endpoint, own, rivals, controller };
     void clock.sleep(COMPARISON_MS, controller.signal, true).then(() => {
       controller.release();
+      if (!controller.signal.aborted) connection.history.accept(clock.monotonicMs());
       this.#running = null;
       this.#suspect = null;
       this.#beginPause(2 * Math.max(...suspiciousMs, own.getNthLongestMs(SAMPLE_COUNT >> 1, 0)));
@@ -154,7 +152,7 @@ export class MemberComparison {
   #beginPause(toleratedMs: number): void {
     const nowMs = this.#options.clock.monotonicMs();
     const isRepeated = nowMs < this.#pause.untilMs + 2 * COMPARISON_MS;
-    const lengthMs = isRepeated ? Math.min(2 * this.#pause.lengthMs, MAX_PAUSE_MS) : COMPARISON_MS / 4;
+    const lengthMs = isRepeated ? Math.min(2 * this.#pause.lengthMs, RECHECK_MS) : COMPARISON_MS / 4;
     this.#pause = { toleratedMs, untilMs: nowMs + lengthMs, lengthMs };
   }
 

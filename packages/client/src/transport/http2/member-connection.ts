@@ -16,11 +16,9 @@ import { RoundTripEstimator } from '../../support/round-trip-estimator.ts';
 import { PROBE_AFTER_MS } from '../../support/timing.ts';
 import type { Certificates, User } from '../remote/connect-options.ts';
 import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';
+import { CallHistory } from './call-history.ts';
 import type { Endpoint } from './endpoints.ts';
 
-/** A call counts as slow after this time, and a member if it also needs `SLOW_FACTOR` times as long as another. */
-export const SLOW_CALL_MS = 15;
-export const SLOW_FACTOR = 4;
 const SLOW_CALL_REPORT_MS = 100;
 const CONNECT_TIMEOUT_MS = 2_000;
 const LOGIN_TIMEOUT_MS = 5_000;
@@ -63,7 +61,7 @@ export class MemberConnection {
   clusterId = 0n;
   /** The cluster's client addresses. */
   addresses: readonly string[] = [];
-  callCount = 0;
+  readonly history = new CallHistory();
   readonly #grpc: GrpcClient;
   readonly #options: DialOptions;
   readonly #anonymousMetadata: Metadata;
@@ -137,15 +135,20 @@ export class MemberConnection {
       if (unhealthyReason !== null && isRead) attemptController.abort();
       if (unhealthyReason === null && !isAnswered) timer = setTimeout(onProbeDue, PROBE_AFTER_MS).unref();
     };
-    const onProbeDue = (): void => void checkHealth();
+    const startMs = performance.now();
     let isSlow = false;
     const onSlow = (): void => {
+      if (!isSlow && this.#slowCallCount++ === 0) this.#reportSlowCalls();
       isSlow = true;
-      timer = setTimeout(onProbeDue, PROBE_AFTER_MS - SLOW_CALL_MS).unref();
-      if (this.#slowCallCount++ === 0) this.#reportSlowCalls();
     };
-    let timer = setTimeout(onSlow, SLOW_CALL_MS).unref();
-    this.callCount++;
+    const onProbeDue = (): void => {
+      this.history.record(performance.now() - startMs, performance.now());
+      onSlow();
+      void checkHealth();
+    };
+    let timer = setTimeout(onProbeDue, PROBE_AFTER_MS).unref();
+    // So short a timer wakes the process even after it was cleared, so a healthy connection sets none.
+    const slowTimer = this.history.spell === null ? undefined : setTimeout(onSlow, this.history.slowMs).unref();
     try {
       return await this.#grpc.call(method, message, { timeoutMs, signal: attemptController.signal, metadata });
     } catch (error) {
@@ -158,6 +161,9 @@ export class MemberConnection {
       isAnswered = true;
       if (isSlow && --this.#slowCallCount === 0) clearTimeout(this.#slowCallTimer);
       clearTimeout(timer);
+      clearTimeout(slowTimer);
+      const endMs = performance.now();
+      this.history.record(endMs - startMs, endMs);
       attemptController.release();
       this.#closeIfDrained();
     }

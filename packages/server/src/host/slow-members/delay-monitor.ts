@@ -2,6 +2,7 @@
 import { type DriverStatus, votingSets } from '@polder/core';
 import type { Cancel, Clock } from '../../base/clock.ts';
 import { RecentSamples, SAMPLE_COUNT } from '../../base/recent-samples.ts';
+import type { PeerRecord } from '../../transport/peer-records.ts';
 import type { PeerLinks } from '../peer-links.ts';
 import type { MemberTelemetry } from '../telemetry.ts';
 import type { DelayMessage, SendMessage } from './wire.ts';
@@ -71,19 +72,28 @@ export class DelayMonitor {
       const roundTripMs = clock.nowMs() - message.dueAtMs;
       this.#pinged.set(from, Math.max(roundTripMs, this.#pinged.get(from) ?? 0));
       telemetry.onRoundTrip(from, roundTripMs);
-      if (isFarSlower(roundTripMs, links.records.get(from).roundTripsMs.median)) this.onUsed();
+      const record = links.records.get(from);
+      record.distanceMs = Math.min(record.distanceMs, roundTripMs);
+      if (isFarSlower(roundTripMs, record.roundTripsMs.median)) this.onUsed();
     }
   }
 
   /** Returns the longer of a sync and the round trip to a majority. It is infinite if no majority can be pinged. */
   getDelayMs(statistic: 'latest' | 'median' | 'upperQuartile'): number {
+    return Math.max(
+      this.#syncsMs[statistic],
+      this.#getMajorityMs((peer) => peer.roundTripsMs[statistic]),
+    );
+  }
+
+  #getMajorityMs(getPeerMs: (peer: PeerRecord) => number): number {
     const { member, links, status } = this.#options;
     const getRoundTripMs = (id: number): number =>
-      id === member ? 0 : this.#pinged.has(id) ? links.records.get(id).roundTripsMs[statistic] : Infinity;
+      id === member ? 0 : this.#pinged.has(id) ? getPeerMs(links.records.get(id)) : Infinity;
     const majoritiesMs = votingSets(status().configuration).map(
       (voters) => voters.map(getRoundTripMs).sort((a, b) => a - b)[voters.length >> 1] ?? Infinity,
     );
-    return Math.max(this.#syncsMs[statistic], ...majoritiesMs);
+    return Math.max(0, ...majoritiesMs);
   }
 
   #stayActive(untilMs: number): void {
@@ -109,12 +119,11 @@ export class DelayMonitor {
     if (syncMs !== null) this.#syncsMs.add(syncMs);
     // A round trip begins when its ping was due, so that it includes the pauses of this process.
     this.#dueAtMs = Math.min(dueAtMs, nowMs);
-    this.#pinged = new Map(
-      links
-        .reachable()
-        .filter(answersPings)
-        .map((peer) => [peer, null]),
-    );
+    const peers = links.reachable().filter(answersPings);
+    // A peer that was away may have moved.
+    for (const peer of peers)
+      if (!this.#pinged.has(peer) && this.whySlow === null) links.records.get(peer).distanceMs = Infinity;
+    this.#pinged = new Map(peers.map((peer) => [peer, null]));
     const delayMs = this.getDelayMs('upperQuartile');
     const activeMs = Math.max(0, this.#usedUntilMs - nowMs);
     for (const peer of this.#pinged.keys()) send(peer, { type: 'ping', dueAtMs: this.#dueAtMs, delayMs, activeMs });
@@ -127,13 +136,24 @@ export class DelayMonitor {
     const { records } = this.#options.links;
     const { leader } = this.#options.status();
     const bestMs = Math.min(...[...this.#pinged.keys()].map((peer) => records.get(peer).reportedDelayMs));
-    const explain = (subject: string, ms: number, otherMs: number): string | null =>
-      ms < Infinity && isFarSlower(ms, otherMs) ? `${subject} takes ${Math.round(ms)} ms` : null;
+    const explain = (subject: string, ms: number, otherMs: number, usualMs = 0): string | null =>
+      ms < Infinity && isFarSlower(ms, Math.max(otherMs, usualMs)) ? `${subject} takes ${Math.round(ms)} ms` : null;
     const toLeader = this.#pinged.has(leader) ? records.get(leader) : null;
     return (
       explain('a sync of its disk', this.#syncsMs.median, bestMs) ??
-      explain('its round trip to a majority', this.getDelayMs('median'), bestMs) ??
-      (toLeader && explain('its round trip to the leader', toLeader.roundTripsMs.median, toLeader.reportedDelayMs))
+      explain(
+        'its round trip to a majority',
+        this.getDelayMs('median'),
+        bestMs,
+        this.#getMajorityMs((peer) => peer.distanceMs),
+      ) ??
+      (toLeader &&
+        explain(
+          'its round trip to the leader',
+          toLeader.roundTripsMs.median,
+          toLeader.reportedDelayMs,
+          toLeader.distanceMs,
+        ))
     );
   }
 }
