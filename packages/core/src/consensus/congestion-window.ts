@@ -1,8 +1,12 @@
-import { type FieldSerializer, SerializableState, varint } from './codecs.ts';
+import { bool, type FieldSerializer, SerializableState, varint } from './codecs.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
 /** A link of 100 kB/s carries this in a sixth of the default election timeout. */
 const MIN_WINDOW_BYTES = 16 * 1024;
+/** What that link carries during the delay of an empty path causes no queue, and needs no proof. */
+const NARROWEST_BYTES_PER_US = 0.1;
+/** An unused window keeps at most this much, because its link may narrow unseen. */
+const IDLE_WINDOW_BYTES = 256 * 1024;
 const MAX_MESSAGE_BYTES = 1024 * 1024;
 /** How many full messages the path must deliver within the target delay. */
 const MESSAGES_PER_TARGET = 16;
@@ -12,8 +16,6 @@ const MAX_GROWTH = 4;
 export const NEGLIGIBLE_BYTES = 4 * 1024;
 /** Above 2, because a write may just miss one group commit, and wait for the next. */
 const BASE_DELAY_FACTOR = 2.5;
-/** Jitter may make a sample this much shorter than the distance. */
-const MIN_DISTANCE_FRACTION = 0.85;
 /** The part of its timeout for which a proposal may be in flight. */
 const MAX_DELAY_FRACTION = 0.6;
 
@@ -44,58 +46,64 @@ export class CongestionWindow extends SerializableState {
   /** The delay of the latest negligible message, and when it was acknowledged. */
   #probeDelayUs = 0;
   #probedAtUs = 0;
-  /** The delay of negligible messages if that is long, otherwise 0. */
-  #distanceUs = 0;
-  /** On a distant path, the window that the delay beyond the distance justifies. Otherwise 0. */
-  #extrapolatedBytes = 0;
-  /** The window that recent samples justify. */
-  #provenBytes = MIN_WINDOW_BYTES;
-  #provenAtUs = 0;
-  /** The message size that the rate of the same sample justifies. */
-  #provenMessageBytes = MIN_WINDOW_BYTES;
-  /** The largest window that no sample has refuted. */
-  #assumedBytes: number;
+  #bytes = MIN_WINDOW_BYTES;
+  /** When a sample last set `#bytes`, and the message size that its rate justifies. */
+  #sampledAtUs = 0;
+  #messageBytes = MIN_WINDOW_BYTES;
+  #hasLink = true;
 
   constructor(context: WindowContext, maxBytes: number, getQueueFraction: () => number, baseDelayUs = 0) {
     super();
     this.#baseDelayUs = baseDelayUs;
     this.#context = context;
     this.#maxBytes = maxBytes;
-    this.#assumedBytes = maxBytes;
     this.#getQueueFraction = getQueueFraction;
   }
 
   get targetDelayUs(): number {
-    const { timing, syncUs } = this.#context;
-    const baseUs = Math.max(this.#baseDelayUs, syncUs);
-    const delayUs = Math.max(BASE_DELAY_FACTOR * baseUs, this.#getQueueFraction() * timing.electionTimeoutUs);
+    const { timing } = this.#context;
+    const delayUs = Math.max(
+      BASE_DELAY_FACTOR * this.#unloadedDelayUs,
+      this.#getQueueFraction() * timing.electionTimeoutUs,
+    );
     return Math.floor(Math.min(delayUs, MAX_DELAY_FRACTION * timing.proposalTimeoutUs));
+  }
+
+  /** A member without peers can flood no link, so its window starts open, and stays so while it is idle. */
+  setHasLink(hasLink: boolean): void {
+    if (hasLink !== this.#hasLink) this.#bytes = hasLink ? MIN_WINDOW_BYTES : this.#maxBytes;
+    this.#hasLink = hasLink;
   }
 
   /** A sender may send while less than this is in flight. */
   get bytes(): number {
-    const { nowUs, syncUs } = this.#context;
-    // Proving a large window takes several syncs. If those are long, a healthy burst would time out.
-    if (this.#isLong(syncUs)) return this.#assumedBytes;
-    const isOutdated = nowUs - this.#provenAtUs > 2 * this.targetDelayUs;
-    return Math.max(this.#extrapolatedBytes, isOutdated ? MIN_WINDOW_BYTES : this.#provenBytes);
+    const minBytes = Math.floor(NARROWEST_BYTES_PER_US * Math.min(this.#unloadedDelayUs, this.targetDelayUs));
+    return Math.max(minBytes, this.#isIdle ? this.#idleBytes : this.#bytes);
   }
 
   /** Like `bytes`, given when the oldest data in flight was sent. A link that has narrowed delays the samples too. */
   getBytesSince(sentAtUs: number | undefined): number {
     const isOverdue =
-      sentAtUs !== undefined && this.#context.nowUs - Math.max(sentAtUs, this.#provenAtUs) > this.targetDelayUs;
+      sentAtUs !== undefined && this.#context.nowUs - Math.max(sentAtUs, this.#sampledAtUs) > this.targetDelayUs;
     return isOverdue ? MIN_WINDOW_BYTES : this.bytes;
   }
 
   /** The size limit of one message. Each hop waits for a whole message, and hears nothing else meanwhile. */
   get messageBytes(): number {
     const { bytes } = this;
-    return clamp(Math.max(this.#provenMessageBytes, bytes / MESSAGES_PER_TARGET), bytes);
+    return clamp(Math.max(this.#isIdle ? 0 : this.#messageBytes, bytes / MESSAGES_PER_TARGET), bytes);
   }
 
-  #isLong(delayUs: number): boolean {
-    return 4 * delayUs > this.#context.timing.electionTimeoutUs;
+  get #unloadedDelayUs(): number {
+    return Math.max(this.#baseDelayUs, this.#context.syncUs);
+  }
+
+  get #isIdle(): boolean {
+    return this.#context.nowUs - this.#sampledAtUs > 2 * this.targetDelayUs;
+  }
+
+  get #idleBytes(): number {
+    return this.#hasLink ? Math.min(this.#bytes, IDLE_WINDOW_BYTES) : this.#bytes;
   }
 
   onAcknowledged({ sentAtUs, bytes, flightBytes, otherBytes }: DelaySample): void {
@@ -103,19 +111,16 @@ export class CongestionWindow extends SerializableState {
     const delayUs = nowUs - sentAtUs;
     if (otherBytes + bytes <= NEGLIGIBLE_BYTES) return this.#onProbe(sentAtUs);
     if (otherBytes < MIN_WINDOW_BYTES || delayUs < this.#baseDelayUs) this.#baseDelayUs = delayUs;
-    this.#extrapolate(delayUs, flightBytes);
 
     const { targetDelayUs } = this;
     const isLate = delayUs > targetDelayUs;
     const deliveredBytes = (flightBytes * targetDelayUs) / Math.max(delayUs, 1);
-    const windowBytes = clamp(Math.min(deliveredBytes, MAX_GROWTH * flightBytes), this.#maxBytes);
-    if (isLate || windowBytes > this.#assumedBytes) this.#assumedBytes = windowBytes;
-    // A small flight that arrives in time does not refute a larger one, until that is outdated.
-    if (isLate || windowBytes >= this.#provenBytes || nowUs - this.#provenAtUs > targetDelayUs) {
-      this.#provenBytes = windowBytes;
-      this.#provenAtUs = nowUs;
-      this.#provenMessageBytes = clamp(deliveredBytes / MESSAGES_PER_TARGET, MAX_MESSAGE_BYTES);
-    }
+    const provenBytes = clamp(Math.min(deliveredBytes, MAX_GROWTH * flightBytes), this.#maxBytes);
+    // A small flight that arrives in time refutes nothing. It only lets the unused part of the window lapse.
+    if (!isLate && provenBytes < this.#bytes && nowUs - this.#sampledAtUs <= targetDelayUs) return;
+    this.#bytes = isLate ? provenBytes : Math.max(provenBytes, this.#idleBytes);
+    this.#sampledAtUs = nowUs;
+    this.#messageBytes = clamp(deliveredBytes / MESSAGES_PER_TARGET, MAX_MESSAGE_BYTES);
   }
 
   /** A negligible message shows the path's distance, and nothing of its width. */
@@ -124,41 +129,23 @@ export class CongestionWindow extends SerializableState {
     if (sentAtUs < this.#probedAtUs) return;
     this.#probedAtUs = this.#context.nowUs;
     const delayUs = this.#probedAtUs - sentAtUs;
-    this.#distanceUs = Math.min(delayUs, this.#probeDelayUs);
-    this.#baseDelayUs = this.#distanceUs;
+    this.#baseDelayUs = Math.min(delayUs, this.#probeDelayUs);
     this.#probeDelayUs = delayUs;
-    this.#extrapolate(delayUs, 0);
-  }
-
-  /** Spares a distant path the slow start. What a flight takes beyond the distance shows how wide the path is. */
-  #extrapolate(delayUs: number, flightBytes: number): void {
-    // A much quicker sample shows that the path has become shorter.
-    if (!this.#isLong(this.#distanceUs) || delayUs < MIN_DISTANCE_FRACTION * this.#distanceUs) {
-      this.#distanceUs = 0;
-      this.#extrapolatedBytes = 0;
-    } else if (flightBytes >= MIN_WINDOW_BYTES) {
-      const bytesPerUs = flightBytes / Math.max(delayUs - this.#distanceUs, 1);
-      this.#extrapolatedBytes = clamp(bytesPerUs * (this.targetDelayUs - this.#distanceUs), this.#maxBytes);
-    }
   }
 
   /** Called if something in flight was never acknowledged. It may still fill the link. */
   onTimeout(): void {
-    this.#provenBytes = MIN_WINDOW_BYTES;
-    this.#assumedBytes = MIN_WINDOW_BYTES;
-    this.#extrapolatedBytes = 0;
+    this.#bytes = MIN_WINDOW_BYTES;
   }
 
   serializeFields(field: FieldSerializer): void {
     this.#baseDelayUs = field(varint, this.#baseDelayUs);
     this.#probeDelayUs = field(varint, this.#probeDelayUs);
     this.#probedAtUs = field(varint, this.#probedAtUs);
-    this.#distanceUs = field(varint, this.#distanceUs);
-    this.#extrapolatedBytes = field(varint, this.#extrapolatedBytes);
-    this.#provenBytes = field(varint, this.#provenBytes);
-    this.#provenAtUs = field(varint, this.#provenAtUs);
-    this.#provenMessageBytes = field(varint, this.#provenMessageBytes);
-    this.#assumedBytes = field(varint, this.#assumedBytes);
+    this.#bytes = field(varint, this.#bytes);
+    this.#sampledAtUs = field(varint, this.#sampledAtUs);
+    this.#messageBytes = field(varint, this.#messageBytes);
+    this.#hasLink = field(bool, this.#hasLink);
   }
 }
 

@@ -15,6 +15,10 @@ const MAX_HOLD_OFF = 4;
 /** After its receipt, a frame is not repeated for this many times its delay, because the answer is as slow. */
 const HOLD_OFF_FACTOR = 8;
 const MAX_SMALL_FRAME_BYTES = 1024;
+/** The open batch counts as in flight long after it has arrived, so it must stay a small part of the window. */
+const BATCHES_PER_WINDOW = 16;
+/** Half of the smallest window. */
+const MIN_BATCH_BYTES = 8 * 1024;
 
 export interface PacerOptions {
   readonly electionTimeoutMs: number;
@@ -163,7 +167,7 @@ export class Pacer {
   }
 
   #requestReceiptIfDue(windowBytes: number): void {
-    if (this.#openBatch.bytes < windowBytes / 2) return;
+    if (this.#openBatch.bytes < Math.max(MIN_BATCH_BYTES, windowBytes / BATCHES_PER_WINDOW)) return;
     // Other channels and peers share the link unseen, so no sample may count as the delay of an empty link.
     const sample = { sentAtUs: this.#nowMs * 1_000, flightBytes: this.#flightBytes, otherBytes: Infinity };
     for (const fingerprint of this.#openBatch.fingerprints) this.#fingerprints.add(fingerprint);

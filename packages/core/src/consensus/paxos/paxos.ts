@@ -443,6 +443,7 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
     if (!this.#registration.isRegistered) return;
     const leadership = this.#leadership;
     const { leader } = this.#election;
+    this.#proposals.window.setHasLink(this.#membership.configuration.members.length !== 1);
     this.#proposals.send(leader, leadership === null ? null : (proposal) => this.#propose(proposal));
     this.#snapshots.requestIfDue();
     this.#suspectLog.advance(leader, this.#slots.lastIndex);

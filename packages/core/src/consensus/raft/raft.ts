@@ -393,6 +393,7 @@ export class Raft extends SerializableState implements Replica<RaftMessage> {
     if (!this.#registration.isRegistered) return;
     const leadership = this.#leadership;
     const { leader } = this.#election;
+    this.#proposals.window.setHasLink(this.#membership.latest.members.length !== 1);
     this.#proposals.send(leader, leadership === null ? null : (proposal) => leadership.append(proposal));
     this.#snapshots.requestIfDue();
     this.#suspectLog.advance(leader, this.#log.lastIndex);

@@ -126,12 +126,15 @@ describe.each(['raft', 'paxos'] as const)('%s', (protocol) => {
     ['in one data centre', {}, 20_000],
     ['with a round trip of 300 ms', { roundTripUs: 300_000 }, 620_000],
     ['with syncs of 900 ms', { syncUs: 900_000 }, 1_820_000],
-  ])('does not hold back a burst of large values %s', (_, conditions, unthrottledUs) => {
+  ])('does not hold back a repeated burst that fits the idle window %s', (_, conditions, unthrottledUs) => {
     const cluster = new LoadedCluster(protocol, conditions);
     cluster.offer(LIGHT_LOAD);
-    // On a distant path, the first large value shows its width.
-    if ('roundTripUs' in conditions) cluster.offer({ ...LIGHT_LOAD, valueBytes: 65_536, seconds: 1 });
-    const { writes, entries } = cluster.offer({ valueBytes: 65_536, perSecond: 1_500, seconds: 0.02 });
+    const burst = { valueBytes: 20_000, perSecond: 600, seconds: 0.02 };
+    for (let count = 0; count < 2; count++) {
+      expect(listOutcomes(cluster.offer(burst).writes)).toEqual(['applied']);
+      cluster.cluster.run(30_000_000);
+    }
+    const { writes, entries } = cluster.offer(burst);
     expect(listOutcomes(writes)).toEqual(['applied']);
     expect(entries).toBe(writes.length);
     expect(getWorstUs(writes)).toBeLessThanOrEqual(unthrottledUs);
