@@ -75,6 +75,10 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
     return Math.min(supported, ...others.map(({ id }) => this.#options.peers.supportOf(id) ?? first));
   }
 
+  onEntry(index: number, term: number): void {
+    this.#options.timekeeper?.onEntry?.(index, term);
+  }
+
   onApplied(nowUs: number, result: Result): void {
     this.#options.timekeeper?.onApplied(nowUs, result);
   }

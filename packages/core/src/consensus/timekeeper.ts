@@ -15,6 +15,8 @@ export interface Timekeeper<Result, Query, Answer> {
     status: ReplicaStatus,
     state: Pick<StateMachine<Result, Query, Answer>, 'query'>,
   ): readonly Uint8Array[];
+  /** Called for every applied entry, the leaders' own included. PBFT does not call it. */
+  onEntry?(index: number, term: number): void;
   /** Called with the result of each applied entry that was not a duplicate. */
   onApplied(nowUs: number, result: Result): void;
   /**

@@ -450,6 +450,7 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
     const appliedCount = this.#applier.applyBatch(this.#durableWriteSeq, isOverBudget, (entry, result) => {
       this.#stateKeeper.onApplied(entry);
       const { origin } = entry;
+      timekeeper?.onEntry?.(entry.index, entry.term);
       if (result !== null) timekeeper?.onApplied(nowUs, result);
       if (result === null || origin?.member !== member || origin.boot !== this.#stateKeeper.boot) return;
       clients.onProposed(origin.sequence, { type: 'applied', index: entry.index, term: entry.term, result });

@@ -32,6 +32,8 @@ export const CHANNELS = {
   delays: 10,
   /** Requests to drain the registers before a removal, and their replies (registers/drain.ts). */
   drain: 11,
+  /** The leases' remaining times, from a former leader (store/lease/hand-over.ts). */
+  leaseTimes: 12,
 
   // The remaining numbers are reserved for the transport.
   /** Requests for receipts, and the receipts, by which a sender paces itself (transport/pacer.ts). */

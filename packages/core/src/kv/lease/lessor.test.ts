@@ -108,3 +108,38 @@ describe('a lessor', () => {
     expect(tick(4 * SECOND)).toMatchObject([{ id: 8n }]);
   });
 });
+
+describe('the times of a former leader (LE10)', () => {
+  /** The log has these terms, with null for a snapshot. Returns the seconds left of a lease of a minute. */
+  function handOver({
+    log = [1, 1, 3] as (number | null)[],
+    seconds = 20,
+    grantedAt = 1,
+    isRenewed = false,
+    ttl = 60,
+  }) {
+    grant(0, 7n, ttl);
+    tick(0);
+    if (isRenewed) lessor.renew(0, 7n);
+    const lease = { id: 7n, ttlSeconds: ttl, grantedAt };
+    for (const [index, term] of log.entries()) {
+      lessor.handOver.receive({ term: 1, leases: [{ lease, remainingUs: seconds * SECOND }] });
+      if (term !== null) lessor.onEntry(index + 1, term);
+      tick(0);
+    }
+    return lessor.remainingUs(0, 7n) / SECOND;
+  }
+
+  test.each([
+    ['apply to the next leader', {}, 20],
+    ['leave the holder five seconds', { seconds: 0 }, 5],
+    ['never exceed the TTL', { seconds: 0, ttl: 2 }, 2],
+    ['wait for the first entry of the new leader', { log: [1, 1] }, 60],
+    ['are void if somebody led in between', { log: [1, 2, 3] }, 60],
+    ['are void if a snapshot hides who led', { log: [1, null, 3, 3] }, 60],
+    ['do not undo a renewal', { isRenewed: true }, 60],
+    ['do not apply to a new grant of the same id', { grantedAt: 0 }, 60],
+  ])('%s', (_, facts, expected) => {
+    expect(handOver(facts)).toBe(expected);
+  });
+});

@@ -6,7 +6,8 @@
  *     └───────── stops leading: drop timers ────────────┘
  *
  * A TTL is a minimum. A new leader does not know which renewals its predecessor has answered, so it restarts the
- * TTL of every lease. A revocation names the leader's term, so that an earlier leader's revocation has no effect.
+ * TTL of every lease, until the predecessor tells it the remaining times (`hand-over.ts`).
+ * A revocation names the leader's term, so that an earlier leader's revocation has no effect.
  * An outage (time in which the leader cannot serve renewals) does not count against a TTL.
  */
 import { assert } from '../../base/assert.ts';
@@ -24,6 +25,7 @@ import type { StateMachine } from '../../consensus/state-machine.ts';
 import type { Timekeeper } from '../../consensus/timekeeper.ts';
 import { encodeKvRequest } from '../codec.ts';
 import type { KvRequest, KvResult, LeaseRevokeRequest } from '../request.ts';
+import { HandOver, type LeaseTimes } from './hand-over.ts';
 import { type Lease, type LeaseId, leaseCodec } from './lease.ts';
 
 /** Only tests replace these rules, to inject bugs. */
@@ -47,15 +49,26 @@ const POST_OUTAGE_DELAY_US = 100_000;
 export const MAX_REVOCATIONS = 500;
 /** If a revocation has not taken effect after this long, it is assumed lost and proposed again. */
 const RETRY_US = 3_000_000;
+/** After a hand-over, each lease keeps this much of its TTL, so that its holder can find the new leader. */
+const HAND_OVER_GRACE_US = 5_000_000;
+/** Bounds the message. Further leases restart. */
+const MAX_HANDED_OVER_LEASES = 100_000;
 
 interface LeaseTimer {
   readonly lease: Lease;
   /** The lease's expiry time. After expiry, the time at which to retry the revocation. */
   deadlineUs: number;
   hasExpired: boolean;
+  /** Whether this leader has promised the deadline, by a renewal. */
+  isPromised: boolean;
 }
 
-const leaseTimerCodec = record<LeaseTimer>({ lease: leaseCodec, deadlineUs: varint, hasExpired: bool });
+const leaseTimerCodec = record<LeaseTimer>({
+  lease: leaseCodec,
+  deadlineUs: varint,
+  hasExpired: bool,
+  isPromised: bool,
+});
 const NEVER = Number.POSITIVE_INFINITY;
 
 type State = Pick<StateMachine<KvResult, KvRequest, KvResult>, 'query'>;
@@ -74,6 +87,7 @@ export interface LeaseCounts {
 export class Lessor extends SerializableState implements Timekeeper<KvResult, KvRequest, KvResult> {
   /** Counters for metrics. They are not part of the saved state. */
   readonly counts: LeaseCounts = { granted: 0, revoked: 0, expired: 0, renewed: 0 };
+  readonly handOver = new HandOver();
   readonly #rules: LessorRules;
   /** The term in which this member leads, or 0 if it does not lead. */
   #term = 0;
@@ -101,6 +115,8 @@ export class Lessor extends SerializableState implements Timekeeper<KvResult, Kv
   onTurn(nowUs: number, { role, term }: Pick<ReplicaStatus, 'role' | 'term'>, state: State): readonly Uint8Array[] {
     const leaderTerm = role === 'leader' ? term : 0;
     if (leaderTerm !== this.#term) this.#onLeadershipChange(nowUs, leaderTerm, state);
+    const times = this.handOver.take(this.#term);
+    if (times !== null) this.#adopt(nowUs - this.#totalOutageUs, times);
     return nowUs < this.dueUs ? NO_COMMANDS : this.#revokeExpired(nowUs - this.#totalOutageUs);
   }
 
@@ -108,6 +124,10 @@ export class Lessor extends SerializableState implements Timekeeper<KvResult, Kv
     this.#totalOutageUs += durationUs;
     // Delay the next check, so that the queued renewals are served first.
     this.#nextCheckUs = Math.max(this.#nextCheckUs, nowUs - this.#totalOutageUs + POST_OUTAGE_DELAY_US);
+  }
+
+  onEntry(index: number, term: number): void {
+    this.handOver.onEntry(index, term);
   }
 
   onApplied(nowUs: number, result: KvResult): void {
@@ -133,6 +153,7 @@ export class Lessor extends SerializableState implements Timekeeper<KvResult, Kv
     const timer = this.#timers.get(id);
     if (timer === undefined || timer.hasExpired) return false;
     timer.deadlineUs = computeDeadline(nowUs - this.#totalOutageUs, timer.lease);
+    timer.isPromised = true;
     this.counts.renewed++;
     return true;
   }
@@ -155,6 +176,7 @@ export class Lessor extends SerializableState implements Timekeeper<KvResult, Kv
   }
 
   #onLeadershipChange(nowUs: number, term: number, state: State): void {
+    if (this.#timers.size > 0) this.handOver.send?.(this.#listTimes(nowUs));
     this.#term = term;
     this.#timers = new Map();
     this.#nextCheckUs = NEVER;
@@ -167,9 +189,26 @@ export class Lessor extends SerializableState implements Timekeeper<KvResult, Kv
     for (const lease of result.response.leases) this.#startTimer(nowUs, lease);
   }
 
+  #listTimes(nowUs: number): LeaseTimes {
+    const leases = [...this.#timers.values()].slice(0, MAX_HANDED_OVER_LEASES).map(({ lease }) => ({
+      lease,
+      remainingUs: Math.ceil(Math.min(this.remainingUs(nowUs, lease.id), Number.MAX_SAFE_INTEGER)),
+    }));
+    return { term: this.#term, leases };
+  }
+
+  #adopt(nowUs: number, { leases }: LeaseTimes): void {
+    for (const { lease, remainingUs } of leases) {
+      const timer = this.#timers.get(lease.id);
+      if (timer?.lease.grantedAt !== lease.grantedAt || timer.isPromised) continue;
+      timer.deadlineUs = Math.min(timer.deadlineUs, nowUs + Math.max(remainingUs, HAND_OVER_GRACE_US));
+      this.#nextCheckUs = Math.min(this.#nextCheckUs, timer.deadlineUs);
+    }
+  }
+
   #startTimer(nowUs: number, lease: Lease): void {
     const deadlineUs = computeDeadline(nowUs - this.#totalOutageUs, lease);
-    this.#timers.set(lease.id, { lease, deadlineUs, hasExpired: false });
+    this.#timers.set(lease.id, { lease, deadlineUs, hasExpired: false, isPromised: false });
     this.#nextCheckUs = Math.min(this.#nextCheckUs, deadlineUs);
   }
 

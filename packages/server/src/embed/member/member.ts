@@ -47,6 +47,7 @@ import { LmdbStorage } from '../../storage/lmdb-storage.ts';
 import { DEFAULT_QUOTA_BYTES, SpaceMonitor, type SpaceMonitorOptions } from '../../storage/space-monitor.ts';
 import { DAMAGED_STORE } from '../../storage/store-name.ts';
 import { IntegrityMonitor, isDamaged } from '../../store/integrity/integrity-monitor.ts';
+import { connectHandOver } from '../../store/lease/hand-over.ts';
 import { LeaseKeeper } from '../../store/lease/lease-keeper.ts';
 import { writeLeaseMetrics } from '../../store/lease/metrics.ts';
 import { ClientLimits, type LimitOptions } from '../../store/limits.ts';
@@ -216,6 +217,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
     raiseFailedStartAlarm,
   );
   const leases = new LeaseKeeper(host, lessor);
+  connectHandOver(host, lessor);
   let registersService: RegistersService | null = null;
   const alarms: AlarmTracker = new AlarmTracker(host, {
     lacksRoom: () => space.shortageReason !== null,

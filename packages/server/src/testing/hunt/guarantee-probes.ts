@@ -1,6 +1,7 @@
 /** Lets the oracle's `GuaranteeChecker` see the members of this process. The probes change no behaviour. */
 import { Driver, PROTOCOLS } from '@polder/core';
 import { decodeKvRequest, Lessor } from '@polder/core/kv';
+import { HandOver } from '@polder/core/kv/internal';
 import { PAXOS, RAFT } from '@polder/core/simulation/internal';
 import { Host } from '../../host/host.ts';
 import { Requests } from '../../host/requests.ts';
@@ -51,8 +52,18 @@ function probeReads() {
 function probeRenewals() {
   /** Only a later term may give up a revocation. */
   const expiryTerms = new Map();
-  wrapMethod(Lessor.prototype, 'onTurn', (onTurn, _, { term }) => {
+  let handedOver = [];
+  wrapMethod(HandOver.prototype, 'take', (take) => {
+    const times = take();
+    handedOver = times?.leases ?? [];
+    return times;
+  });
+  wrapMethod(Lessor.prototype, 'onTurn', function (onTurn, nowUs, { term }) {
     const revocations = onTurn();
+    for (const { lease } of handedOver) {
+      polder.reached('a lease is handed over');
+      oracle.onLeaseHandedOver(lease, term, this.remainingUs(nowUs, lease.id));
+    }
     for (const { id } of revocations.map((command) => decodeKvRequest(command))) {
       expiryTerms.set(id, term);
       queueMicrotask(() => probed.onExpiry?.(id));
@@ -61,6 +72,7 @@ function probeRenewals() {
   });
   wrapMethod(Lessor.prototype, 'renew', (renew, _, lease) => {
     const isRenewed = renew();
+    if (isRenewed) oracle.leaseRenewals.push({ id: lease, term: probed.driver.status().term, atUs: oracle.nowUs });
     if (isRenewed && !oracle.isRestoring && expiryTerms.get(lease) === probed.driver.status().term)
       oracle.fail('Lease Renewal', `lease ${lease} was renewed after its revocation had been proposed`);
     if (isRenewed) oracle.renewals.push({ lease, member: probed.id, status: probed.driver.status() });
