@@ -94,9 +94,8 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     const page = await lab.open('#lessons/clocks/3', { viewport: { width: 390, height: 664 } });
     await page.locator('.option').first().click();
     await page.getByText('Wrong', { exact: true }).waitFor();
-    await page.waitForFunction(
-      () => Number(document.querySelector('.why-not')?.getBoundingClientRect().bottom) <= innerHeight,
-    );
+    const isInView = "document.querySelector('.why-not')?.getBoundingClientRect().bottom <= innerHeight";
+    await expect.poll(() => page.evaluate(isInView), { timeout: 20_000 }).toBe(true);
     expect((await page.locator('.option.wrong').boundingBox())?.y).toBeGreaterThan(0);
     await page.close();
   });

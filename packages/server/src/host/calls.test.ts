@@ -7,7 +7,7 @@ test('only the named rejection is retried, and only until the deadline', async (
   const attempt = vi
     .fn()
     .mockRejectedValueOnce(noQuorumError())
-    .mockRejectedValueOnce(timeoutError())
+    .mockRejectedValueOnce(timeoutError(1))
     .mockRejectedValue(noQuorumError());
   const retry = (timeoutMs: number) =>
     retryWhileRejected(SYSTEM_CLOCK, { code: 'NoLeader', timeoutMs, intervalMs: 1 }, attempt);

@@ -8,6 +8,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';
 import { WindowsFsEmulator } from '../../testing/windows-calls.test-support.ts';
 import { FileDisk } from './file-disk.ts';
+import { realFileSystem } from './file-system.ts';
 import { windowsFileSystem } from './windows-file-system.ts';
 
 const OWNER = { cluster: 'test', member: 'a' };
@@ -90,7 +91,7 @@ test('a file is replaced or removed as soon as a virus scanner has closed it', a
 
 test('a member keeps its data across restarts and snapshots', async () => {
   const environment = {
-    fileSystem: windowsFileSystem(windows.calls),
+    fileSystem: { ...realFileSystem, ...windowsFileSystem(windows.calls) },
     sizes: { snapshotEntries: 20, trailingEntries: 5, segmentBytes: 4_096 },
   };
   const options = { dataDirectory: join(root, 'data'), storage: 'memory' } as const;
