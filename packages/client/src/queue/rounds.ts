@@ -8,6 +8,7 @@ import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import { type Condition, del, get, key, type Operation, put } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
+import { asUrgent } from '../support/urgent.ts';
 import { Admission } from './admission.ts';
 import {
   cancellationKey,
@@ -252,7 +253,7 @@ export class RoundWriter {
     ];
     try {
       const { succeeded, read } = await retryUntilAnswered(context, heldKey.leaseLostSignal, (limits) =>
-        context.store.txn(conditions, success, failure, limits),
+        context.store.txn(conditions, success, failure, asUrgent(limits)),
       );
       // An earlier attempt may have committed, and only its response was lost.
       const [roundEntry, registrationEntry] = read.map(({ entries }) => entries[0]);

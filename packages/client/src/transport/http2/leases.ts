@@ -9,6 +9,7 @@ import { runAfterPendingIo } from '../../grpc/client.ts';
 import type { Grant } from '../../store/lease.ts';
 import type { Clock } from '../../support/clock.ts';
 import { ClientError } from '../../support/error.ts';
+import { asUrgent } from '../../support/urgent.ts';
 import type { RequestSender } from '../remote/calls.ts';
 import { classifyOrRethrow } from '../remote/failure.ts';
 import type { Failover } from './failover.ts';
@@ -42,7 +43,7 @@ export async function grantLease({ pickSender, failover, clock }: LeaseContext, 
       const revokeRequest = LeaseRevokeRequest.encode({ ID: id }).finish();
       try {
         // Revoking is idempotent, so it can be sent as a 'read', which is retried.
-        await pickSender().call('read', '/etcdserverpb.Lease/LeaseRevoke', revokeRequest, { signal });
+        await pickSender().call('read', '/etcdserverpb.Lease/LeaseRevoke', revokeRequest, asUrgent({ signal }));
       } catch (error) {
         if (!(error instanceof ClientError) || error.code !== 'LeaseLost') throw error;
       }

@@ -9,10 +9,11 @@ import { type Clock, systemClock } from '../../support/clock.ts';
 import { unlessAborted, withDeadline } from '../../support/deadline.ts';
 import { toTimeoutMs } from '../../support/duration.ts';
 import { ClientError, type Outcome } from '../../support/error.ts';
+import { URGENT } from '../../support/urgent.ts';
 import { type CallTrace, withSpan } from '../../telemetry/spans.ts';
+import { CallLimiter } from './call-limiter.ts';
 import type { Connection, Connections } from './connections.ts';
 import { classifyOrRethrow, type Failure, unknownAsNoAnswer } from './failure.ts';
-import { WriteLimiter } from './write-limiter.ts';
 
 export const TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 500 };
@@ -23,8 +24,8 @@ const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 500 };
 export const MAX_LOGINS = 2;
 /** If all members are full, each failed write would otherwise open a connection. */
 const FULL_FAILOVER_INTERVAL_MS = 2_000;
-/** The part of its remaining time that a write may wait for the `WriteLimiter`. It needs the rest to commit. */
-const MAX_WAIT_FRACTION = 0.3;
+/** A call that waits for the `CallLimiter` keeps this much of its time for the member, or else half of it. */
+const RESERVE_MS = TIMEOUT_MS;
 const nextFullFailoverMs = new WeakMap<Connections, number>();
 
 /** `read` stands for any idempotent call, which may be retried even if an earlier attempt was applied. */
@@ -34,7 +35,7 @@ export class RequestSender {
   readonly #connections: Connections;
   readonly #clock: Clock;
   readonly #closeSignal: AbortSignal;
-  readonly #writeLimiter: WriteLimiter;
+  readonly #limiters: Readonly<Record<CallType, CallLimiter>>;
   readonly #writeBarriers = new Set<Promise<unknown>>();
 
   /** `closeSignal` is aborted when the store is closed. */
@@ -42,7 +43,7 @@ export class RequestSender {
     this.#connections = connections;
     this.#clock = clock;
     this.#closeSignal = closeSignal;
-    this.#writeLimiter = new WriteLimiter(clock);
+    this.#limiters = { read: new CallLimiter(clock), write: new CallLimiter(clock) };
   }
 
   /** Holds back all writes until `barrier` has settled. */
@@ -67,22 +68,21 @@ export class RequestSender {
     type: CallType,
     method: string,
     message: Uint8Array,
-    { timeout = TIMEOUT_MS, signal }: RequestOptions,
+    options: RequestOptions,
     trace: CallTrace | undefined,
   ): Promise<Uint8Array> {
+    const { timeout = TIMEOUT_MS, signal } = options;
     const timeoutMs = toTimeoutMs(timeout, 'The option timeout');
     const call = new Call(type, timeoutMs, signal, this.#connections, this.#clock, this.#closeSignal);
     if (type === 'write' && this.#writeBarriers.size > 0)
       await call.withDeadline(() => Promise.all(this.#writeBarriers));
-    if (type === 'read') return call.run(method, message, trace, null);
-    const limiter = this.#writeLimiter;
-    if (!limiter.tryAcquire()) await call.waitForPermit(limiter);
-    let response: Uint8Array | undefined;
+    if (URGENT in options) return call.run(method, message, trace);
+    const limiter = this.#limiters[type];
+    if (!limiter.tryAcquire(message.length)) await call.waitForPermit(limiter, message.length);
     try {
-      response = await call.run(method, message, trace, limiter);
-      return response;
+      return await call.run(method, message, trace);
     } finally {
-      limiter.release(response !== undefined);
+      limiter.release(message.length);
     }
   }
 }
@@ -119,21 +119,17 @@ class Call {
     this.#startedMs = clock.monotonicMs();
   }
 
-  async waitForPermit(limiter: WriteLimiter): Promise<void> {
-    if (await limiter.wait(MAX_WAIT_FRACTION * this.#remainingMs(), this.#signal)) return;
+  async waitForPermit(limiter: CallLimiter, bytes: number): Promise<void> {
+    const waitMs = this.#remainingMs() - Math.min(RESERVE_MS, this.#timeoutMs / 2);
+    if (await limiter.wait(bytes, waitMs, this.#signal)) return;
     this.#throwIfAbortedOrTimedOut('notApplied');
-    // Without a connection, the writes ahead are stuck for another reason than overload.
+    // Without a connection, the calls ahead are stuck for another reason than overload.
     const failure = this.#connections.usableConnection === null ? this.#connections.connectFailure : null;
     const text = failure?.message ?? 'too many requests are waiting. Retry later';
     throw toClientError({ code: unknownAsNoAnswer(failure?.code ?? 'TooManyRequests'), text }, 'notApplied');
   }
 
-  async run(
-    method: string,
-    message: Uint8Array,
-    trace: CallTrace | undefined,
-    limiter: WriteLimiter | null,
-  ): Promise<Uint8Array> {
+  async run(method: string, message: Uint8Array, trace: CallTrace | undefined): Promise<Uint8Array> {
     for (;;) {
       const connection =
         this.#connections.usableConnection ??
@@ -145,7 +141,6 @@ class Call {
         return await connection.call(method, message, options, this.#type === 'read');
       } catch (error) {
         const failure = classifyOrRethrow(error);
-        if (failure.remedy === 'laterAttempt' || failure.code === 'Timeout') limiter?.onOverload();
         // etcd checks its quota again while it applies a write, and then reports the error without undoing it.
         const isRejected = failure.isRejected && failure.code !== 'NoSpace';
         const outcome = this.#type === 'read' || isRejected ? 'notApplied' : 'unknown';
