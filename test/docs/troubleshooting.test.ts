@@ -25,6 +25,7 @@ const EXEMPT_CODES = {
     'CommitFailed',
     'InvalidCommand',
     'LogFailed',
+    'NoOverwrite',
     'NotDeterministic',
     'NotEmpty',
     'NothingToRetry',
@@ -41,7 +42,7 @@ const EXEMPT_CODES = {
   // Members never report this code: they reject invalid initial data earlier, with `InvalidRegisters`.
   coreOnly: ['InvalidInitialData'],
   // Callers get only the message, not the code.
-  neverShown: ['DuplicateWatch', 'EmptyRange', 'InvalidLinks', 'Refused'],
+  neverShown: ['DuplicateWatch', 'EmptyRange', 'InvalidLinks', 'Overloaded', 'Refused'],
 };
 
 /** Matches an error code at the point where an error, a replica's effect or a warning is created. */

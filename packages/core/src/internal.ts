@@ -10,7 +10,7 @@ export {
 } from './base/system-errors.ts';
 export { CongestionWindow, type DelaySample } from './consensus/congestion-window.ts';
 export type { LogView } from './consensus/log-view.ts';
-export type { ProposalWindow } from './consensus/proposal-window.ts';
+export { getCommitReserve, type ProposalRoom, type ProposalWindow } from './consensus/proposal-window.ts';
 export { DEFAULT_TIMING } from './consensus/timing.ts';
 export { type LogRow, listLog } from './driver/log-listing.ts';
 export { PART_FILE } from './driver/own-snapshots.ts';

@@ -5,3 +5,18 @@ export interface ProposalWindow {
   /** The size up to which one command does not hold up heartbeats. */
   readonly messageBytes: number;
 }
+
+/** What a host needs in order to hold writes back, instead of queueing them behind the window. */
+export interface ProposalRoom {
+  /** How much could be sent now, after all that is pending. */
+  readonly freeBytes: number;
+  readonly targetDelayUs: number;
+}
+
+/**
+ * Returns the part of its timeout that a call keeps for its commit. It may wait for the rest. One that started at the
+ * last moment would end with an unknown outcome.
+ */
+export function getCommitReserve(timeout: number, targetDelay: number): number {
+  return Math.min(2 * targetDelay, timeout / 2);
+}

@@ -83,7 +83,7 @@ describe('a follower with more proposals than its window holds', () => {
     };
     for (let sequence = 1; sequence <= 20; sequence++) proposals.add(sequence, command);
     expect(sendAt(0)).toEqual([1]);
-    return { proposals, sendAt, commit, rejected };
+    return { context, proposals, sendAt, commit, rejected };
   }
 
   it('forwards them in order, and more after each quick commit, up to 8 MiB', () => {
@@ -103,15 +103,24 @@ describe('a follower with more proposals than its window holds', () => {
     expect(sendAt(3_000_000)).toEqual([1]);
   });
 
-  it('lets a burst wait for three seconds, and later proposals for one', () => {
+  it('lets each proposal wait until two target delays before its deadline', () => {
     const { proposals, sendAt, rejected } = setUp();
     sendAt(3_000_000);
     proposals.add(21, command);
     expect(rejected).toEqual([]);
     sendAt(3_100_000);
     expect(rejected.splice(0)).toHaveLength(19);
-    sendAt(4_100_000);
+    sendAt(6_000_000);
+    expect(rejected).toEqual([]);
+    sendAt(6_100_000);
     expect(rejected).toEqual(['21 Overloaded']);
+  });
+
+  it('does not blame a missing leader for a proposal that expires in the queue', () => {
+    const { proposals, context, rejected } = setUp();
+    context.nowUs = 5_000_000;
+    proposals.expire();
+    expect(rejected.slice(0, 2)).toEqual(['1 Unknown', '2 Overloaded']);
   });
 
   it('withdraws only a proposal that it has not sent', () => {

@@ -1,35 +1,21 @@
 import { assert } from '../base/assert.ts';
 import { equalBytes } from '../base/bytes.ts';
-import {
-  bool,
-  bytes,
-  type FieldSerializer,
-  list,
-  map,
-  orNull,
-  record,
-  SerializableState,
-  varint,
-  varintOr,
-} from './codecs.ts';
+import { bool, bytes, type FieldSerializer, list, map, orNull, record, SerializableState, varint } from './codecs.ts';
 import { CongestionWindow, NEGLIGIBLE_BYTES } from './congestion-window.ts';
+import { getCommitReserve, type ProposalRoom } from './proposal-window.ts';
 import type { Entry, Origin, Rejection } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 import { CHEAP_RETRANSMISSION_BYTES } from './retransmission-timer.ts';
 import type { SharedMessage } from './shared-message.ts';
 
 const MAX_PENDING = 8192;
+/** Places for the proposals that a host does not hold back, such as revocations. */
+const SPARE_PENDING = 1024;
 /** Maximum total size of pending commands. A single larger command is accepted if nothing else is pending. */
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 /** Maximum total size of commands in flight to the leader. The connection drops frames when its buffer overflows. */
 const MAX_IN_FLIGHT_BYTES = 8 * 1024 * 1024;
 const MAX_MESSAGE_PROPOSALS = 1024;
-/**
- * Limits on the wait for the window, as parts of the proposal timeout. A burst gets time to drain. A queue that outlasts
- * that time is overload, and from then on each proposal waits only briefly.
- */
-export const MAX_BURST_FRACTION = 0.6;
-const MAX_WAIT_FRACTION = 0.2;
 /** The send time of a proposal after a change of leader. No retransmission timer has this value. */
 const NEW_LEADER = 0;
 const STOP_ON_REUSED_BOOT = {
@@ -83,7 +69,7 @@ const committedProposalCodec = record<CommittedProposal>({ sequence: varint, ind
  * This member's pending proposals, oldest first. They are retransmitted until they are committed. The state machine's
  * session table deduplicates them (zoo rule R27).
  */
-export class Proposals extends SerializableState {
+export class Proposals extends SerializableState implements ProposalRoom {
   readonly #context: ReplicaContext<SharedMessage>;
   #pending = new Map<number, PendingProposal>();
   /** Size of the pending commands. */
@@ -96,8 +82,9 @@ export class Proposals extends SerializableState {
   #flightBytes = 0;
   /** Size of all members' commands that were committed since this member started. */
   #committedBytes = 0;
-  /** Since when proposals have been waiting for the window, or null if none is. */
-  #throttledSinceUs: number | null = null;
+  /** Whether proposals are waiting for the window. */
+  #isThrottled = false;
+  #hasLeader = false;
   #isForwarding = false;
   /** Proposals sent before this time are probably lost: a later one has committed, or the connection broke. */
   #lostBeforeUs = 0;
@@ -108,6 +95,20 @@ export class Proposals extends SerializableState {
     // A forwarded proposal queues twice, as an entry and as a commit index. With one target, the leader's clients would
     // crowd out the followers'.
     this.window = new CongestionWindow(context, MAX_IN_FLIGHT_BYTES, () => (this.#isForwarding ? 1 : 1 / 2));
+  }
+
+  /** Without a leader, nothing is overloaded, and proposals wait here for one. */
+  get freeBytes(): number {
+    if (!this.#hasLeader) return Number.POSITIVE_INFINITY;
+    return this.#pending.size >= MAX_PENDING - SPARE_PENDING ? 0 : this.#windowBytes - this.#pendingBytes;
+  }
+
+  get targetDelayUs(): number {
+    return this.window.targetDelayUs;
+  }
+
+  get #windowBytes(): number {
+    return this.window.getBytesSince(this.#pending.values().next().value?.transmission?.sentAtUs);
   }
 
   add(sequence: number, command: Uint8Array, isUrgent = false): void {
@@ -127,10 +128,9 @@ export class Proposals extends SerializableState {
    * are retransmitted, in case the message is lost or the leader fails.
    */
   send(leader: number, append: ((proposal: Proposal) => boolean) | null): void {
-    if (leader === 0 || this.#pending.size === 0) {
-      this.#throttledSinceUs = null;
-      return;
-    }
+    this.#isThrottled = false;
+    this.#hasLeader = leader !== 0;
+    if (leader === 0 || this.#pending.size === 0) return;
     const { member, boot, nowUs, timing } = this.#context;
     this.#isForwarding = append === null;
     const dueProposals = this.#takeDue();
@@ -156,13 +156,9 @@ export class Proposals extends SerializableState {
   /** Returns the retransmissions, and the new proposals that fit into the window. Rejects those that waited too long. */
   #takeDue(): PendingProposal[] {
     const { nowUs, timing } = this.#context;
-    const throttledSinceUs = this.#throttledSinceUs ?? nowUs;
-    const isOverloaded = nowUs - throttledSinceUs > MAX_BURST_FRACTION * timing.proposalTimeoutUs;
-    const minDeadlineUs = isOverloaded ? nowUs + (1 - MAX_WAIT_FRACTION) * timing.proposalTimeoutUs : 0;
+    const minDeadlineUs = nowUs + getCommitReserve(timing.proposalTimeoutUs, this.targetDelayUs);
     const due: PendingProposal[] = [];
-    const oldest = this.#pending.values().next().value;
-    let freeBytes = this.window.getBytesSince(oldest?.transmission?.sentAtUs) - this.#flightBytes;
-    this.#throttledSinceUs = null;
+    let freeBytes = this.#windowBytes - this.#flightBytes;
     for (const pending of this.#pending.values()) {
       if (pending.transmission !== null) {
         if (pending.nextSendUs > nowUs) continue;
@@ -173,7 +169,7 @@ export class Proposals extends SerializableState {
         freeBytes -= pending.command.length;
         due.push(pending);
       } else {
-        this.#throttledSinceUs = throttledSinceUs;
+        this.#isThrottled = true;
         if (pending.deadlineUs < minDeadlineUs) this.#reject(pending, 'Overloaded');
       }
     }
@@ -233,7 +229,7 @@ export class Proposals extends SerializableState {
   /** Schedules all proposals for retransmission, because the leader has changed. */
   retransmitAll(): void {
     for (const pending of this.#pending.values()) pending.nextSendUs = NEW_LEADER;
-    this.#throttledSinceUs = null;
+    this.#isThrottled = false;
   }
 
   /**
@@ -277,7 +273,8 @@ export class Proposals extends SerializableState {
     const expired = [...this.#pending.values()].filter((pending) => pending.deadlineUs <= untilUs);
     for (const pending of expired) {
       if (pending.transmission !== null) this.window.onTimeout();
-      this.#reject(pending, pending.transmission === null ? 'NoLeader' : 'Unknown');
+      const whyUnsent = this.#hasLeader && pending.deadlineUs <= nowUs ? 'Overloaded' : 'NoLeader';
+      this.#reject(pending, pending.transmission === null ? whyUnsent : 'Unknown');
     }
     const unapplied = this.#awaitingApply.filter(({ deadlineUs }) => deadlineUs <= nowUs);
     if (unapplied.length > 0) this.#awaitingApply = this.#awaitingApply.filter(({ deadlineUs }) => deadlineUs > nowUs);
@@ -308,7 +305,7 @@ export class Proposals extends SerializableState {
     let deadline = Number.POSITIVE_INFINITY;
     for (const pending of this.#pending.values()) {
       // Proposals that wait for the window need no timer: each commit and each heartbeat leads to a `send`.
-      const needsSendTimer = canForward && (pending.transmission !== null || this.#throttledSinceUs === null);
+      const needsSendTimer = canForward && (pending.transmission !== null || !this.#isThrottled);
       deadline = Math.min(deadline, pending.deadlineUs, needsSendTimer ? pending.nextSendUs : deadline);
     }
     for (const { deadlineUs } of this.#awaitingApply) deadline = Math.min(deadline, deadlineUs);
@@ -322,7 +319,8 @@ export class Proposals extends SerializableState {
     this.#pendingBytes = [...this.#pending.values()].reduce((sum, { command }) => sum + command.length, 0);
     this.#flightBytes = field(varint, this.#flightBytes);
     this.#committedBytes = field(varint, this.#committedBytes);
-    this.#throttledSinceUs = field(varintOr(null), this.#throttledSinceUs);
+    this.#isThrottled = field(bool, this.#isThrottled);
+    this.#hasLeader = field(bool, this.#hasLeader);
     this.#isForwarding = field(bool, this.#isForwarding);
     this.#lostBeforeUs = field(varint, this.#lostBeforeUs);
     this.window.serializeFields(field);

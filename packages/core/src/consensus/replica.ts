@@ -8,7 +8,7 @@
 
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { LogView } from './log-view.ts';
-import type { ProposalWindow } from './proposal-window.ts';
+import type { ProposalRoom, ProposalWindow } from './proposal-window.ts';
 import type { Timing } from './timing.ts';
 
 /**
@@ -342,6 +342,7 @@ export interface Replica<Message> {
   readonly timing?: Timing;
   /** Lets a caller cut large work into proposals that suit the links. Default: no limits. */
   readonly proposalWindow?: ProposalWindow;
+  readonly proposalRoom?: ProposalRoom;
   step(nowUs: number, event: ReplicaEvent<Message>): void;
   /** Returns the message without the entries that a follower would append. */
   removeEntries?(message: Message): Message;

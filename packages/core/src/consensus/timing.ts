@@ -7,8 +7,8 @@ export interface Timing {
   readonly electionSpreadUs?: number;
   readonly heartbeatUs: number;
   /**
-   * Time after which a request is rejected. The reason is `Unknown` for a proposal that was sent, and `NoLeader` for a
-   * read or an unsent proposal.
+   * Time after which a request is rejected. The reason is `Unknown` for a proposal that was sent, `Overloaded` for one
+   * that waited although there was a leader, and otherwise `NoLeader`.
    */
   readonly proposalTimeoutUs: number;
 }

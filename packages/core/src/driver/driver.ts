@@ -22,7 +22,7 @@ import {
   varint,
 } from '../consensus/codecs.ts';
 import type { LogView } from '../consensus/log-view.ts';
-import type { ProposalWindow } from '../consensus/proposal-window.ts';
+import type { ProposalRoom, ProposalWindow } from '../consensus/proposal-window.ts';
 import type { Effect, MembershipChange, Replica, ReplicaEvent, WriteSequenceNumber } from '../consensus/replica.ts';
 import { DEFAULT_TIMING } from '../consensus/timing.ts';
 import { FramesAwaitingSync, Log } from '../log/index.ts';
@@ -142,6 +142,10 @@ export class Driver<Message, Result, Query, Answer> extends SerializableState {
   /** Number of frames that could not be decoded. They are ignored. */
   get malformedFrames(): number {
     return this.#malformedFrameCount;
+  }
+
+  get proposalRoom(): ProposalRoom | undefined {
+    return this.#replica.proposalRoom;
   }
 
   get proposalWindow(): ProposalWindow | undefined {

@@ -6,7 +6,7 @@ import { PolderError } from '../base/error.ts';
 import type { LogProtocol, ReplicaOptions } from '../consensus/log-protocol.ts';
 import { PAXOS } from '../consensus/paxos/protocol.ts';
 import { readPbftMessage, type Signer } from '../consensus/pbft/index.ts';
-import type { ProposalWindow } from '../consensus/proposal-window.ts';
+import type { ProposalRoom, ProposalWindow } from '../consensus/proposal-window.ts';
 import { RAFT } from '../consensus/raft/protocol.ts';
 import type { Rules } from '../consensus/rules-version.ts';
 import { Driver } from './driver.ts';
@@ -18,10 +18,11 @@ import { PbftDriver } from './pbft/driver.ts';
 /** A driver with its message type erased. Only the protocol needs that type. */
 export type AnyDriver<Result, Query, Answer> = Omit<
   Pick<Driver<never, Result, Query, Answer>, keyof Driver<never, Result, Query, Answer>>,
-  'save' | 'load' | 'snapshotSoon' | 'withdraw' | 'proposalWindow'
+  'save' | 'load' | 'snapshotSoon' | 'withdraw' | 'proposalWindow' | 'proposalRoom'
 > & {
   /** Absent for PBFT. */
   readonly proposalWindow?: ProposalWindow | undefined;
+  readonly proposalRoom?: ProposalRoom | undefined;
   /** Rejects a proposal that was not sent yet. Absent for PBFT. */
   readonly withdraw?: (id: number) => void;
   /** Requests an early snapshot. Absent for PBFT, which takes checkpoints only at agreed sequence numbers. */

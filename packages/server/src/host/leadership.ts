@@ -25,7 +25,7 @@ export interface CloseOptions {
 }
 
 export interface LeadershipHost {
-  readonly options: Pick<ResolvedOptions, 'self' | 'consensus' | 'clock'>;
+  readonly options: Pick<ResolvedOptions, 'self' | 'consensus' | 'clock' | 'timing'>;
   readonly clusterMembers: Pick<ClusterMembers, 'members'>;
   status(): DriverStatus;
   leader(): MemberAddresses | null;

@@ -14,6 +14,18 @@ const TICK_BUDGET_MS = 2;
 
 type Read = () => unknown;
 
+export interface ReadOptions extends CallOptions {
+  /** Whether the read is cheap, and must not wait behind others, like that of a lease's renewal. */
+  readonly isUrgent?: boolean;
+}
+
+interface PendingRead {
+  readonly id: number;
+  readonly read: Read;
+  /** Where the read waits once it is confirmed. */
+  readonly queue: PendingRead[];
+}
+
 interface Position {
   readonly term: number;
   readonly appliedIndex: number;
@@ -24,8 +36,9 @@ export class LinearizableReads {
   readonly #clock: Clock;
   readonly #calls: PendingCalls<WithPosition<unknown>>;
   /** Reads that are awaiting quorum confirmation, by id. */
-  readonly #unconfirmedReads = new Map<number, Read>();
-  #confirmedReads: { readonly id: number; readonly read: Read }[] = [];
+  readonly #unconfirmedReads = new Map<number, PendingRead>();
+  readonly #confirmedReads: PendingRead[] = [];
+  readonly #urgentReads: PendingRead[] = [];
 
   constructor(clock: Clock, observer: CallObserver<WithPosition<unknown>>) {
     this.#clock = clock;
@@ -33,15 +46,19 @@ export class LinearizableReads {
   }
 
   /** Resolves with the result of `read`, which is executed after `confirm(id)` has been called. */
-  wait<Value>(id: number, read: () => Value, options: CallOptions): Promise<WithPosition<Value>> {
-    this.#unconfirmedReads.set(id, read);
+  wait<Value>(id: number, read: () => Value, options: ReadOptions): Promise<WithPosition<Value>> {
+    this.#unconfirmedReads.set(id, {
+      id,
+      read,
+      queue: options.isUrgent === true ? this.#urgentReads : this.#confirmedReads,
+    });
     return this.#calls.wait(id, options) as Promise<WithPosition<Value>>;
   }
 
   confirm(id: number): void {
     const read = this.#unconfirmedReads.get(id);
     this.#unconfirmedReads.delete(id);
-    if (read !== undefined) this.#confirmedReads.push({ id, read });
+    read?.queue.push(read);
   }
 
   fail(id: number, error: OperationError): void {
@@ -51,13 +68,25 @@ export class LinearizableReads {
 
   failAll(createError: () => OperationError): void {
     this.#unconfirmedReads.clear();
-    this.#confirmedReads = [];
+    this.#confirmedReads.length = 0;
+    this.#urgentReads.length = 0;
     this.#calls.failAll(createError);
   }
 
   /** Executes confirmed reads until the tick's time budget is spent. Returns whether all of them have run. */
   runConfirmed(position: Position): boolean {
-    const reads = this.#confirmedReads;
+    return this.#runSome(this.#confirmedReads, position);
+  }
+
+  runUrgent(position: Position): boolean {
+    return this.#runSome(this.#urgentReads, position);
+  }
+
+  get hasBacklog(): boolean {
+    return this.#confirmedReads.length > 0;
+  }
+
+  #runSome(reads: PendingRead[], position: Position): boolean {
     if (reads.length === 0) return true;
     const deadlineMs = this.#clock.nowMs() + TICK_BUDGET_MS;
     let processedCount = 0;
@@ -67,8 +96,8 @@ export class LinearizableReads {
       if (this.#calls.has(id)) this.#execute(id, read, position);
       if (this.#clock.nowMs() >= deadlineMs) break;
     }
-    this.#confirmedReads = reads.slice(processedCount);
-    return this.#confirmedReads.length === 0;
+    reads.splice(0, processedCount);
+    return reads.length === 0;
   }
 
   #execute(id: number, read: Read, { term, appliedIndex: index, isRepairing = false }: Position): void {

@@ -7,6 +7,7 @@ import {
   type ReadOutcome,
   SnapshotEncoder,
 } from '@polder/core';
+import { DEFAULT_TIMING } from '@polder/core/internal';
 import {
   abortError,
   NotLeaderError,
@@ -16,10 +17,12 @@ import {
 } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { Waiters } from '../base/waiting.ts';
+import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';
+import { CallScheduler, type CallSchedulers } from './call-scheduler.ts';
 import { type CallOptions, PendingCalls, type ProposeOptions, type WithPosition } from './calls.ts';
 import type { CatchUp } from './catch-up.ts';
 import { type LeadershipHost, transferBeforeShutdown, transferLeadership } from './leadership.ts';
-import { LinearizableReads } from './linearizable-reads.ts';
+import { LinearizableReads, type ReadOptions } from './linearizable-reads.ts';
 import { explainNoQuorum, explainRejection, type MemberState, repairingError } from './not-serving.ts';
 import type { PeerLinks } from './peer-links.ts';
 import type { MemberTelemetry } from './telemetry.ts';
@@ -37,12 +40,14 @@ export type AnyRequests = Pick<Requests<never, never, never>, 'readLinearizably'
 export class Requests<Result, Query, Answer> {
   /** Set once the member is closing. */
   isRejecting = false;
+  readonly schedulers: CallSchedulers;
   readonly #member: ServingMember;
   readonly #driver: AnyDriver<Result, Query, Answer>;
   readonly #scheduleTick: () => void;
   readonly #proposals: PendingCalls<WithPosition<Result>>;
   readonly #reads: LinearizableReads;
   readonly #waiters: Waiters;
+  #areReadsYielding = false;
   #isStopped = false;
 
   constructor(member: ServingMember, driver: AnyDriver<Result, Query, Answer>, scheduleTick: () => void) {
@@ -58,6 +63,17 @@ export class Requests<Result, Query, Answer> {
     );
     this.#reads = new LinearizableReads(options.clock, telemetry.requests.createObserver('read'));
     this.#waiters = new Waiters(options.clock);
+    const {
+      electionTimeoutUs = DEFAULT_TIMING.electionTimeoutUs,
+      proposalTimeoutUs = DEFAULT_TIMING.proposalTimeoutUs,
+    } = options.timing ?? {};
+    const common = { clock: options.clock, maxTimeoutMs: proposalTimeoutUs / 1_000, scheduleTick };
+    const open = { freeBytes: Number.POSITIVE_INFINITY, targetDelayUs: electionTimeoutUs };
+    const full = { ...open, freeBytes: 0 };
+    this.schedulers = {
+      read: new CallScheduler({ ...common, getRoom: () => (this.#reads.hasBacklog ? full : open) }),
+      write: new CallScheduler({ ...common, getRoom: () => driver.proposalRoom ?? open }),
+    };
   }
 
   /** Proposes a command and resolves with its outcome, mapped by `convert` if given. */
@@ -85,12 +101,12 @@ export class Requests<Result, Query, Answer> {
   }
 
   /** Executes a linearizable read. */
-  read(query: Query, options: CallOptions = {}): Promise<WithPosition<Answer>> {
+  read(query: Query, options: ReadOptions = {}): Promise<WithPosition<Answer>> {
     return this.readLinearizably(() => this.#driver.query(query), options);
   }
 
   /** Calls `read` once a quorum has confirmed that this member's state is up to date. */
-  readLinearizably<Value>(read: () => Value, options: CallOptions = {}): Promise<WithPosition<Value>> {
+  readLinearizably<Value>(read: () => Value, options: ReadOptions = {}): Promise<WithPosition<Value>> {
     const rejection =
       this.#earlyRejection(options.signal) ?? (this.#member.isQuorumUnreachable ? explainNoQuorum(this.#member) : null);
     if (rejection !== null) return Promise.reject(rejection);
@@ -202,13 +218,28 @@ export class Requests<Result, Query, Answer> {
 
   /** Called at the end of each tick. */
   onTick(status: DriverStatus): void {
-    if (!this.#reads.runConfirmed(status)) this.#scheduleTick();
+    if (!this.#reads.runUrgent(status)) this.#scheduleTick();
+    if (!this.#areReadsYielding) this.#runReads(status);
+    this.schedulers.write.onTick();
     this.#waiters.notify();
+  }
+
+  /** Reads that exceed a tick take turns with the long reads that have begun, which would otherwise pile up unfinished. */
+  #runReads(status: DriverStatus): void {
+    const isDone = this.#reads.runConfirmed(status);
+    this.schedulers.read.onTick();
+    if (isDone && !this.schedulers.read.hasWaiters) return;
+    this.#areReadsYielding = true;
+    void yieldToEventLoop().then(() => {
+      this.#areReadsYielding = false;
+      this.#scheduleTick();
+    });
   }
 
   /** Fails all that is pending. `cause` is null after a normal close. */
   stop(cause: Error | null): void {
     this.#isStopped = true;
+    for (const scheduler of Object.values(this.schedulers)) scheduler.stop();
     for (const calls of [this.#proposals, this.#reads]) calls.failAll(() => stoppedInFlightError(cause));
     this.#waiters.notify();
   }

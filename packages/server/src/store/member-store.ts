@@ -42,6 +42,9 @@ import type {
   StoreWatches,
 } from './store.ts';
 
+/** The writes that wait for their turn. Revocations, compactions and administration do not. */
+const SCHEDULED_WRITES: ReadonlySet<KvRequest['type']> = new Set(['put', 'deleteRange', 'txn', 'leaseGrant']);
+
 export type KvMachine = KvStateMachine | DurableKvStateMachine;
 export type KvHost = Host<KvResult, KvRequest, KvResult, KvMachine>;
 
@@ -119,7 +122,12 @@ export class MemberStore implements Store {
     if (!this.#dependencies.space.tryAdmit(proposal)) throw noSpaceError();
     const innerRequest = unwrapRequest(proposal);
     if (innerRequest.type === 'compact') await this.#compactInSteps(proposal, options);
-    const { term, index, value } = await this.#host.requests.propose(encodeKvRequest(proposal), options);
+    const { requests } = this.#host;
+    const command = encodeKvRequest(proposal);
+    // A client's call has had its turn at the listener.
+    const { term, index, value } = await (this.#client !== null || !SCHEDULED_WRITES.has(innerRequest.type)
+      ? requests.propose(command, options)
+      : requests.schedulers.write.run(command.length, options, (limits) => requests.propose(command, limits)));
     if (innerRequest.type === 'compact' && innerRequest.physical === true && value.type !== 'error')
       await this.#waitForCompaction(options);
     return { term, index, result: value };
@@ -217,12 +225,15 @@ export class MemberStore implements Store {
       return completeQuery(value, options).then((result) => ({ term, index, result }));
     };
     if (options.serializable === true) return toStartedRead(host.requests.withPosition(host.machine.read(query)));
-    return host.requests.readLinearizably(() => host.machine.read(query), options).then(toStartedRead);
+    const read = (limits: CallOptions) => host.requests.readLinearizably(() => host.machine.read(query), limits);
+    return (this.#client === null ? host.requests.schedulers.read.run(0, options, read) : read(options)).then(
+      toStartedRead,
+    );
   }
 
   /** A linearizable read barrier: resolves once this member has applied everything committed before the call. */
   async readBarrier(options: CallOptions): Promise<void> {
-    await this.#host.requests.readLinearizably(() => undefined, options);
+    await this.#host.requests.readLinearizably(() => undefined, { ...options, isUrgent: true });
   }
 
   /** Returns an error code if the client is not authorized for `request`, and null otherwise. */

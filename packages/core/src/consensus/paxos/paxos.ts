@@ -18,7 +18,7 @@ import { bool, type FieldSerializer, objectCodec, orNull, SerializableState, var
 import { encodeConfiguration, isConfiguration } from '../configuration.ts';
 import { Eligibility } from '../eligibility.ts';
 import { type LogView, viewEntries } from '../log-view.ts';
-import type { ProposalWindow } from '../proposal-window.ts';
+import type { ProposalRoom, ProposalWindow } from '../proposal-window.ts';
 import { type Proposal, Proposals } from '../proposals.ts';
 import { Reads } from '../reads.ts';
 import { Registration } from '../registration.ts';
@@ -195,6 +195,10 @@ export class Paxos extends SerializableState implements Replica<PaxosMessage> {
     if (command.type === 'abandonProposals') return this.#proposals.abandon();
     this.#proposals.expire(Number.POSITIVE_INFINITY);
     this.#reads.expire(Number.POSITIVE_INFINITY);
+  }
+
+  get proposalRoom(): ProposalRoom {
+    return this.#proposals;
   }
 
   get proposalWindow(): ProposalWindow {

@@ -16,7 +16,7 @@ import {
 } from '../../consensus/codecs.ts';
 import { CongestionWindow, type DelaySample } from '../../consensus/congestion-window.ts';
 import { PbftClient, type PbftClientOptions } from '../../consensus/pbft/index.ts';
-import { MAX_BURST_FRACTION } from '../../consensus/proposals.ts';
+import { getCommitReserve } from '../../consensus/proposal-window.ts';
 import type { Rejection } from '../../consensus/replica.ts';
 import type { Timing } from '../../consensus/timing.ts';
 import { type BatchedCommand, COMMANDS_MAX, encodeCommandBatch } from './executor.ts';
@@ -173,7 +173,7 @@ export class RequestBatcher extends SerializableState {
 
   /** Rejects the requests that have waited too long for the window, while their outcome is still known. */
   #shedLoad(nowUs: number): void {
-    const minDeadlineUs = nowUs + (1 - MAX_BURST_FRACTION) * this.#options.timing.proposalTimeoutUs;
+    const minDeadlineUs = nowUs + getCommitReserve(this.#options.timing.proposalTimeoutUs, this.#window.targetDelayUs);
     for (const { id, deadlineUs, command } of this.#unsent) {
       if (deadlineUs > minDeadlineUs) break;
       if (this.settle(id)) this.#options.reject(id, 'Overloaded', command === null);

@@ -23,7 +23,7 @@ import { decode, responseHeader, unary } from './method.ts';
  * Maximum keep-alive requests in flight per stream. Above this limit, the stream applies backpressure. Rejecting a
  * request instead would end the stream, and all leases renewed through that stream would expire.
  */
-const MAX_KEEP_ALIVES_IN_FLIGHT = 10_000;
+const MAX_KEEP_ALIVES_IN_FLIGHT = 1_000;
 
 export function leaseMethods(store: Store, leases: LeaseOperations): [string, GrpcMethod][] {
   return [

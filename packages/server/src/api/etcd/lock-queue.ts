@@ -35,7 +35,8 @@ interface QueuedWaiter extends Waiter {
 
 /** TTL of the lease that is granted automatically when the client does not supply one. */
 const DEFAULT_LEASE_TTL_SECONDS = 60;
-const LEAVE_TIMEOUT_MS = 5_000;
+/** Each attempt waits for seconds before an overloaded member gives it up. */
+const MAX_LEAVE_ATTEMPTS = 12;
 /** A signal for steps that must not be cancelled. */
 const NEVER_ABORTED = new AbortController().signal;
 
@@ -59,7 +60,7 @@ export class LockQueue {
       const { kvs } = await executeRequest(this.#store, { type: 'range', key: waiter.key }, 'range', signal);
       return kvs[0]?.createRevision === waiter.createRevision ? waiter : null;
     } catch (error) {
-      await this.#abandon(waiter).catch(() => undefined);
+      await this.#abandon(waiter);
       throw error;
     }
   }
@@ -115,7 +116,10 @@ export class LockQueue {
   /** Deletes the waiter's key, unless a newer request with the same lease has reused the key. */
   async #abandon({ key, requestRevision: modRevision }: QueuedWaiter): Promise<void> {
     const latestRequestGuard: Compare = { key, target: 'mod', result: 'equal', modRevision };
-    await this.#executeIf(latestRequestGuard, { type: 'deleteRange', key }, AbortSignal.timeout(LEAVE_TIMEOUT_MS));
+    for (let attempt = 0; attempt < MAX_LEAVE_ATTEMPTS; attempt++) {
+      const deletion = this.#executeIf(latestRequestGuard, { type: 'deleteRange', key }, NEVER_ABORTED);
+      if ((await deletion.catch(() => null)) !== null) return;
+    }
   }
 
   async #grantLease(): Promise<LeaseId> {

@@ -30,6 +30,7 @@ const WRITE_GRACE_MS = 100;
  */
 export const DEADLINE_EXCEEDED = new GrpcError(GrpcCode.deadlineExceeded, 'context deadline exceeded');
 export const TIMED_OUT = new GrpcError(GrpcCode.unavailable, 'etcdserver: request timed out');
+export const TOO_MANY_REQUESTS = new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: too many requests');
 /**
  * Reports that this member's store is corrupt. etcd's "corrupt cluster" error is not used, because clients would then
  * not retry the read on a healthy member.

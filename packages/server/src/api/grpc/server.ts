@@ -8,8 +8,9 @@ import { DETAILS_TRAILER, encodeDetails } from '@polder/client/grpc/details';
 import { FrameReader, frameMessage, MAX_MESSAGE_BYTES } from '@polder/client/grpc/frame';
 import { encodeGrpcMessage, GrpcCode, GrpcError, parseGrpcTimeout } from '@polder/client/grpc/status';
 import { withCallerContext } from '../../metrics/tracing.ts';
+import type { FindScheduler } from '../scheduling.ts';
 import { Backlog, type BacklogEntry } from './backlog.ts';
-import { DEADLINE_EXCEEDED, serverTimeoutMs, toFinalStatus } from './final-status.ts';
+import { DEADLINE_EXCEEDED, serverTimeoutMs, TOO_MANY_REQUESTS, toFinalStatus } from './final-status.ts';
 import { ErrorCode } from './http2/frames.ts';
 import { encodeHeaders } from './http2/hpack.ts';
 import type { ServerStream, StreamReader } from './http2/stream.ts';
@@ -92,6 +93,7 @@ export function serveGrpcCall(
   meter: GrpcMeter,
   onBug: (error: unknown) => void,
   maxMessageBytes = MAX_MESSAGE_BYTES,
+  findScheduler?: FindScheduler,
 ): void {
   const { headers } = stream;
   if (headers[':method'] !== 'POST') return stream.end(encodeHeaders({ ':status': 405 }));
@@ -112,7 +114,7 @@ export function serveGrpcCall(
     call.setDeadline(timeoutMs);
   }
   if (method.type === 'unary') {
-    call.runUnary((...args) => withCallerContext(headers, () => method.handle(...args)));
+    call.runUnary((...args) => withCallerContext(headers, () => method.handle(...args)), findScheduler);
   } else call.runDuplex(method.open);
 }
 
@@ -201,7 +203,7 @@ class Call implements StreamReader {
     this.#abortController.abort(DEADLINE_EXCEEDED);
   }
 
-  runUnary(handle: UnaryHandler): void {
+  runUnary(handle: UnaryHandler, findScheduler: FindScheduler | undefined): void {
     const { headers } = this.#stream;
     let request: Uint8Array | null = null;
     const backlog = Backlog.forConnection(this.#stream.connection);
@@ -221,7 +223,13 @@ class Call implements StreamReader {
         this.fail(error);
       }
     };
-    const entry: BacklogEntry = { path: this.#path(), start, bytes: 0 };
+    const schedule = (): void => {
+      const scheduler = request && findScheduler?.(entry.path, request);
+      if (request === null || !scheduler) return start();
+      const timeoutMs = this.#startedMs + (this.#timeoutMs ?? Number.POSITIVE_INFINITY) - performance.now();
+      scheduler.add(this.#stream.connection, { bytes: request.length, timeoutMs, start, reject: () => this.#reject() });
+    };
+    const entry: BacklogEntry = { path: this.#path(), start: schedule, bytes: 0 };
     this.#onStreamClosed = () => backlog.leave(entry);
     this.#onMessage = (message) => {
       if (request !== null) throw new GrpcError(GrpcCode.internal, 'grpc: a unary call carries one message');
@@ -295,6 +303,13 @@ class Call implements StreamReader {
     const { hasResponded } = this.#stream;
     this.#stream.end(encodeHeaders(hasResponded ? trailers : { ...RESPONSE_FIELDS, ...trailers }));
     if (knownStatus === null) this.#onBug(error);
+  }
+
+  /** Like `fail(TOO_MANY_REQUESTS)`, but far cheaper. */
+  #reject(): void {
+    if (this.#isSettled) return;
+    this.#settle(TOO_MANY_REQUESTS.code);
+    this.#stream.end(OVERLOAD_TRAILERS);
   }
 
   #respond(message: Uint8Array, backlog: Backlog, entry: BacklogEntry): void {
@@ -406,3 +421,8 @@ export const STALL_TIMEOUT_MS = 60_000;
 const RESPONSE_FIELDS = { ':status': 200, 'content-type': 'application/grpc' } as const;
 const RESPONSE_HEADERS = encodeHeaders(RESPONSE_FIELDS);
 const OK_TRAILERS = encodeHeaders({ 'grpc-status': GrpcCode.ok });
+const OVERLOAD_TRAILERS = encodeHeaders({
+  ...RESPONSE_FIELDS,
+  'grpc-status': TOO_MANY_REQUESTS.code,
+  'grpc-message': TOO_MANY_REQUESTS.message,
+});

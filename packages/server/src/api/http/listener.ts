@@ -18,6 +18,7 @@ import { WatchService } from '../etcd/watch-service.ts';
 import { reflectionMethods } from '../grpc/reflection.ts';
 import { type GrpcMethod, type GrpcMethods, isGrpc, serveGrpcCall } from '../grpc/server.ts';
 import { registersMethods } from '../registers/methods.ts';
+import type { FindScheduler } from '../scheduling.ts';
 import { writeStoreMetrics } from '../store-metrics.ts';
 import { Clients } from './clients.ts';
 import { ConnectionLimit } from './connection-limit.ts';
@@ -68,6 +69,8 @@ export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Se
   readonly maxConnections?: number;
   /** Maximum number of concurrent gRPC calls and streams per connection. Default: no limit. */
   readonly maxConcurrentStreams?: number | undefined;
+  /** Default: all calls start at once. */
+  readonly findScheduler?: FindScheduler;
   /** Called with a log message when the limit of connections or of queued password checks is reached. */
   readonly onLimitReached?: (message: string) => void;
   /** Called with unexpected errors, which indicate a server bug rather than a bad request. */
@@ -122,7 +125,8 @@ export async function startClientListener(options: ClientListenerOptions): Promi
       return stream.connection.close();
     }
     clients.authenticate(grpcRequester(stream, options.certificates), ({ methods }) => {
-      if (!stream.isClosed) serveGrpcCall(stream, methods, grpcMetrics, options.onBug, currentMessageLimit(store));
+      if (!stream.isClosed)
+        serveGrpcCall(stream, methods, grpcMetrics, options.onBug, currentMessageLimit(store), options.findScheduler);
     });
   }, options.maxConcurrentStreams);
   const serve: ConnectionHandler = (socket, isHttp2) => {

@@ -20,6 +20,7 @@ import type { GrpcMethods } from '../../api/grpc/server.ts';
 import { type CorsRules, parseOrigin } from '../../api/http/cors.ts';
 import { startClientListener } from '../../api/http/listener.ts';
 import { registersMethods } from '../../api/registers/methods.ts';
+import { findScheduler } from '../../api/scheduling.ts';
 import { writeOperationMetrics } from '../../api/store-metrics.ts';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
 import { rejectIfSimulated } from '../../base/simulator.ts';
@@ -473,6 +474,7 @@ async function listen(
     healthUrls,
     watchProgressMs,
     maxConcurrentStreams,
+    findScheduler: (path, message) => findScheduler(host.requests.schedulers, path, message),
     corsRules,
     usage: () => host.usage(),
     metrics: [

@@ -110,6 +110,7 @@ export class RealWorld implements World {
   readonly #onFailure: (error: unknown) => void;
   #sink: EventSink | null = null;
   #isTickScheduled = false;
+  #isWakeDue = false;
   #isStopped = false;
 
   constructor(options: RealWorldOptions) {
@@ -117,7 +118,10 @@ export class RealWorld implements World {
     this.disk = options.disk;
     this.random = options.random ?? new RealRandom();
     this.#onFailure = options.onFailure;
-    this.clock = new RealClock(() => this.dispatch((sink) => sink.onWake()));
+    this.clock = new RealClock(() => {
+      this.#isWakeDue = true;
+      this.scheduleTick();
+    });
     options.disk.onComplete((token, result) => this.dispatch((sink) => sink.onDisk(token, result)));
   }
 
@@ -169,6 +173,9 @@ export class RealWorld implements World {
     if (this.#isStopped) return;
     assert(this.#sink !== null, 'a driver is attached');
     try {
+      // Timers fire before sockets are read, so the wake-up comes last. Frames that arrived in time then still count.
+      if (this.#isWakeDue) this.#sink.onWake();
+      this.#isWakeDue = false;
       this.#sink.tick();
     } catch (error) {
       this.#fail(error);

@@ -7,7 +7,7 @@ import type { KvRequest, KvResult, LeaseGrantRequest, LeaseId, Lessor } from '@p
 import { CHANNELS } from '../../base/channels.ts';
 import { abortError, noQuorumError, OperationError, timeoutError } from '../../base/errors.ts';
 import { getElectionTimeoutMs } from '../../base/timing.ts';
-import { raceDeadline, sleep } from '../../base/waiting.ts';
+import { sleep } from '../../base/waiting.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { Host } from '../../host/host.ts';
 import { decodeLeaseFrame, encodeLeaseFrame, type LeaseFrame, type LeaseRequestType } from './frames.ts';
@@ -118,7 +118,9 @@ export class LeaseKeeper {
 
   async #serve(requestType: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
     // A linearizable read succeeds only at the current leader, after it has applied all earlier grants.
-    const lookup = await this.#host.requests.read({ type: 'leaseGet', id }, { timeoutMs }).catch(ignoreReadError);
+    const lookup = await this.#host.requests
+      .read({ type: 'leaseGet', id }, { timeoutMs, isUrgent: true })
+      .catch(ignoreReadError);
     if (lookup === null || !this.#lessor.isLeader) return null;
     if (lookup.value.type === 'error') return 0;
     if (requestType === 'remaining') return Math.floor(this.#lessor.remainingUs(this.#host.nowUs(), id) / 1_000_000);
@@ -135,7 +137,8 @@ export class LeaseKeeper {
     const response = Promise.withResolvers<void>();
     request.wake = response.resolve;
     this.#network.send(leader, encodeLeaseFrame(request.frame));
-    return raceDeadline(this.#host.options.clock, { timeoutMs }, response.promise, () => undefined);
+    // `raceDeadline` would create an error for each of the thousands that may be late together.
+    return response.promise.then(this.#host.options.clock.after(timeoutMs, response.resolve));
   }
 
   #onFrame(from: number, bytes: Uint8Array): void {

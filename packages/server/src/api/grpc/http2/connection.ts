@@ -52,6 +52,9 @@ const MAX_UNSENT_BYTES = 1024 * 1024;
 const MAX_RESET_STREAMS = 1_000;
 /** Number of frames between two checks of the time budget. */
 const FRAMES_PER_TIME_CHECK = 4;
+/** A connection's time slice shrinks as its open calls approach this number, because further calls would only wait. */
+const MANY_STREAMS = 1_024;
+const MIN_SLICE_SHARE = 0.1;
 
 /** Time that a client gets to read the GOAWAY after a connection error. */
 const GOAWAY_LINGER_MS = 1_000;
@@ -146,10 +149,11 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   #onData(chunk: Buffer): void {
     if (this.destroyed) return;
     const startMs = performance.now() - this.#sliceUsedMs;
+    const sliceMs = TIME_SLICE_MS * Math.max(MIN_SLICE_SHARE, 1 - this.#streams.size / MANY_STREAMS);
     let offset = 0;
     try {
       if (this.#remainingPreface.length > 0) offset = this.#readPreface(chunk);
-      for (let frames = 1; offset < chunk.length && this.#sliceUsedMs < TIME_SLICE_MS; frames++) {
+      for (let frames = 1; offset < chunk.length && this.#sliceUsedMs < sliceMs; frames++) {
         offset = this.#splitter.consume(chunk, offset);
         // Reading the clock costs as much as parsing a small frame.
         if (offset === chunk.length || frames % FRAMES_PER_TIME_CHECK === 0)
@@ -160,7 +164,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       return this.#failConnection(error);
     }
     if (this.#hasWindowGrown) this.#onInitialWindowGrown();
-    if (this.#sliceUsedMs < TIME_SLICE_MS && this.#unsentBytes() <= MAX_UNSENT_BYTES) return;
+    if (this.#sliceUsedMs < sliceMs && this.#unsentBytes() <= MAX_UNSENT_BYTES) return;
     this.#isPaused = true;
     this.socket.pause();
     if (offset < chunk.length) this.socket.unshift(chunk.subarray(offset));

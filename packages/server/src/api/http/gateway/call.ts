@@ -4,9 +4,10 @@ import { performance } from 'node:perf_hooks';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { GrpcCode, GrpcError, parseGrpcTimeout } from '@polder/client/grpc/status';
 import { withCallerContext } from '../../../metrics/tracing.ts';
-import { DEADLINE_EXCEEDED, serverTimeoutMs, toFinalStatus } from '../../grpc/final-status.ts';
+import { DEADLINE_EXCEEDED, serverTimeoutMs, TOO_MANY_REQUESTS, toFinalStatus } from '../../grpc/final-status.ts';
 import type { LongResponse } from '../../grpc/long-response.ts';
 import type { CallMeter, GrpcMethod } from '../../grpc/server.ts';
+import type { FindScheduler } from '../../scheduling.ts';
 import { send, waitForDrain } from '../bodies.ts';
 import type { HttpRequest, HttpResponse } from '../exchange.ts';
 import { readJsonObjects } from './json-objects.ts';
@@ -64,10 +65,10 @@ export class JsonCall {
     });
   }
 
-  async run(method: GrpcMethod): Promise<void> {
+  async run(method: GrpcMethod, findScheduler: FindScheduler | undefined): Promise<void> {
     try {
       this.#setDeadline();
-      if (method.type === 'unary') await this.#runUnary(method.handle);
+      if (method.type === 'unary') await this.#runUnary(method.handle, findScheduler);
       else await this.#runDuplex(method.open);
     } catch (error) {
       this.#fail(error);
@@ -77,13 +78,27 @@ export class JsonCall {
     }
   }
 
-  async #runUnary(handle: Extract<GrpcMethod, { type: 'unary' }>['handle']): Promise<void> {
+  async #runUnary(
+    handle: Extract<GrpcMethod, { type: 'unary' }>['handle'],
+    findScheduler: FindScheduler | undefined,
+  ): Promise<void> {
     const message = this.#encodeRequest(await this.#readSingleRequest());
     const { signal } = this.#abortController;
     const { headers } = this.#request;
-    const result = await withCallerContext(headers, () =>
-      handle(message, signal, this.#timeoutMs, toMetadata(headers)),
-    );
+    const execute = async () =>
+      withCallerContext(headers, () => handle(message, signal, this.#timeoutMs, toMetadata(headers)));
+    const result = await new Promise<Uint8Array | LongResponse>((resolve, reject) => {
+      const start = (): void => resolve(execute());
+      const scheduler = findScheduler?.(this.#path, message);
+      if (scheduler === undefined) return start();
+      const timeoutMs = this.#startedMs + (this.#timeoutMs ?? Number.POSITIVE_INFINITY) - performance.now();
+      scheduler.add(this.#request.socket, {
+        bytes: message.length,
+        timeoutMs,
+        start,
+        reject: () => reject(TOO_MANY_REQUESTS),
+      });
+    });
     if (!(result instanceof Uint8Array)) return this.#sendChunks(result);
     if (this.#hasEnded) return;
     this.#meter.onSent(result.length);

@@ -1,6 +1,7 @@
 /** The JSON gateway: etcd's API at the paths of grpc-gateway. It is loaded lazily, because few members need it. */
 import { GrpcCode } from '@polder/client/grpc/status';
 import type { GrpcMeter, GrpcMethods } from '../../grpc/server.ts';
+import type { FindScheduler } from '../../scheduling.ts';
 import { send } from '../bodies.ts';
 import type { HttpRequest, HttpResponse } from '../exchange.ts';
 import { JsonCall } from './call.ts';
@@ -16,13 +17,14 @@ export interface GatewayContext {
   readonly onBug: (error: unknown) => void;
   /** Size limit of a gRPC message. */
   readonly maxMessageBytes: number;
+  readonly findScheduler?: FindScheduler;
 }
 
 export async function serveGateway(
   path: string,
   request: HttpRequest,
   response: HttpResponse,
-  { methods, meter, onBug, maxMessageBytes }: GatewayContext,
+  { methods, meter, onBug, maxMessageBytes, findScheduler }: GatewayContext,
 ): Promise<void> {
   const name = findMethod(path);
   if (name === undefined) return send(response, 404, 'text/plain', 'Not Found\n');
@@ -35,7 +37,7 @@ export async function serveGateway(
     meter: meter.forMethod(name),
     onBug,
     maxMessageBytes,
-  }).run(method);
+  }).run(method, findScheduler);
 }
 
 function sendError(response: HttpResponse, status: number, code: number, message: string): void {

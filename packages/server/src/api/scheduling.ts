@@ -1,0 +1,44 @@
+/** Decides which calls wait for their turn. Renewals, revocations, the Lock service, watches and probes never do. */
+import { BinaryReader } from '@bufbuild/protobuf/wire';
+import type { CallScheduler, CallSchedulers } from '../host/call-scheduler.ts';
+
+/** Returns undefined for a call that starts at once. */
+export type FindScheduler = (path: string, message: Uint8Array) => CallScheduler | undefined;
+
+/** The field numbers of `TxnRequest.success` and `failure`. */
+const OPERATION_FIELDS = [2, 3];
+/** The first byte of a `RequestOp` that holds a range. */
+const RANGE_TAG = 0x0a;
+
+export function findScheduler(
+  { read, write }: CallSchedulers,
+  path: string,
+  message: Uint8Array,
+): CallScheduler | undefined {
+  switch (path) {
+    case '/etcdserverpb.KV/Range':
+      return read;
+    case '/etcdserverpb.KV/Txn':
+      return hasOnlyRanges(message) ? read : write;
+    case '/etcdserverpb.KV/Put':
+    case '/etcdserverpb.KV/DeleteRange':
+    case '/etcdserverpb.Lease/LeaseGrant':
+      return write;
+    default:
+      return undefined;
+  }
+}
+
+/** Does not decode the transaction, because it may yet be rejected. */
+function hasOnlyRanges(message: Uint8Array): boolean {
+  try {
+    for (const reader = new BinaryReader(message); reader.pos < reader.len; ) {
+      const [field] = reader.tag();
+      if (reader.bytes()[0] !== RANGE_TAG && OPERATION_FIELDS.includes(field)) return false;
+    }
+    return true;
+  } catch {
+    // The method reports a malformed request.
+    return false;
+  }
+}

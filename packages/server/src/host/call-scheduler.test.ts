@@ -1,0 +1,86 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { SYSTEM_CLOCK } from '../base/clock.ts';
+import { CallScheduler } from './call-scheduler.ts';
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+/** A scheduler without room. A call's connection is the first letter of its name. */
+function setUp() {
+  const room = { freeBytes: 0, targetDelayUs: 500_000 };
+  const clock = { ...SYSTEM_CLOCK, nowMs: () => Date.now() };
+  const scheduler = new CallScheduler({ clock, maxTimeoutMs: 5_000, getRoom: () => room, scheduleTick() {} });
+  const connections: Record<string, object> = {};
+  const started: string[] = [];
+  const rejected: string[] = [];
+  const add = (names: string, { bytes = 10, timeoutMs = Infinity, costMs = 0 } = {}) => {
+    for (const name of names.split(' ')) {
+      const start = () => void (started.push(name), vi.setSystemTime(Date.now() + costMs));
+      scheduler.add((connections[name.charAt(0)] ??= {}), {
+        bytes,
+        timeoutMs,
+        start,
+        reject: () => void rejected.push(name),
+      });
+    }
+  };
+  const tick = (freeBytes = Infinity) => {
+    room.freeBytes = freeBytes;
+    scheduler.onTick();
+    return started.splice(0).join(' ');
+  };
+  return { scheduler, add, tick, started, rejected };
+}
+
+test('a call starts at once while there is room and time, and otherwise in a later tick', () => {
+  const { add, tick, started } = setUp();
+  tick();
+  add('a1 a2 a3 a4 a5', { costMs: 1 });
+  expect([started.splice(0).join(' '), tick(), tick(0), tick()]).toEqual(['a1 a2', 'a3 a4', '', 'a5']);
+});
+
+test('connections take turns, and each keeps its order', () => {
+  const { add, tick } = setUp();
+  add('a1 a2 a3 b1 b2 c1');
+  expect([tick(30), tick()]).toEqual(['a1 b1 c1', 'a2 b2 a3']);
+});
+
+test('small calls overtake large ones of other connections, but do not starve them', () => {
+  const { add, tick } = setUp();
+  add('a b', { bytes: 5_000 });
+  const order = Array.from({ length: 20 }, () => (add('c'), tick(1))).join('');
+  expect(order).toMatch(/^c+ac*bc+$/);
+});
+
+test.each([
+  [Infinity, 4_000],
+  [3_000, 2_000],
+  [400, 200],
+])('a call with a timeout of %d ms waits for %d ms', (timeoutMs, waitMs) => {
+  const { add, tick, rejected } = setUp();
+  add('a', { timeoutMs });
+  vi.advanceTimersByTime(waitMs);
+  expect(rejected).toEqual([]);
+  vi.advanceTimersByTime(50);
+  expect([rejected, tick(), vi.getTimerCount()]).toEqual([['a'], '', 0]);
+});
+
+test('beyond 64 MiB, the longest queue loses its newest call', () => {
+  const { add, rejected } = setUp();
+  add('a1 a2 a3 b1', { bytes: 20_000_000 });
+  expect(rejected).toEqual(['a3']);
+});
+
+test('a call in this process that is aborted or late is not applied, and never starts', async () => {
+  const { scheduler, tick } = setUp();
+  const work = vi.fn(async () => {});
+  const controller = new AbortController();
+  const calls = [{ signal: controller.signal }, { timeoutMs: 100 }].map((options) =>
+    scheduler.run(1, options, work).catch(({ code, outcome }) => `${code} ${outcome}`),
+  );
+  controller.abort();
+  vi.advanceTimersByTime(100);
+  tick();
+  expect(await Promise.all(calls)).toEqual(['Aborted notApplied', 'TooManyRequests notApplied']);
+  expect(work).not.toHaveBeenCalled();
+});
