@@ -173,7 +173,9 @@ export class RequestBatcher extends SerializableState {
 
   /** Rejects the requests that have waited too long for the window, while their outcome is still known. */
   #shedLoad(nowUs: number): void {
-    const minDeadlineUs = nowUs + getCommitReserve(this.#options.timing.proposalTimeoutUs, this.#window.targetDelayUs);
+    // A request crosses two queues, like a follower's proposal: to the primary, and from it.
+    const delayUs = 2 * this.#window.targetDelayUs;
+    const minDeadlineUs = nowUs + getCommitReserve(this.#options.timing.proposalTimeoutUs, delayUs);
     for (const { id, deadlineUs, command } of this.#unsent) {
       if (deadlineUs > minDeadlineUs) break;
       if (this.settle(id)) this.#options.reject(id, 'Overloaded', command === null);
