@@ -8,6 +8,14 @@ const LIGHT_LOAD = { valueBytes: 10, perSecond: 3, seconds: 2 };
 const listOutcomes = (calls: readonly { outcome: string }[]) => [...new Set(calls.map(({ outcome }) => outcome))];
 const getWorstUs = (calls: readonly { latencyUs: number }[]) => Math.max(...calls.map(({ latencyUs }) => latencyUs));
 
+/** A write may start two target delays before its deadline, so it has an unknown outcome if it then takes longer. */
+function expectEarlyRejections(writes: readonly { outcome: string }[]): number {
+  const known = writes.filter(({ outcome }) => outcome !== 'Unknown');
+  expect(listOutcomes(known).sort()).toEqual(['Overloaded', 'applied']);
+  expect(known.length).toBeGreaterThan(0.98 * writes.length);
+  return writes.length - known.length;
+}
+
 describe.each(['raft', 'paxos'] as const)('%s', (protocol) => {
   it.each<[string, Conditions, Partial<Load>]>([
     ['at all members', NARROW, {}],
@@ -21,10 +29,10 @@ describe.each(['raft', 'paxos'] as const)('%s', (protocol) => {
     const load = { ...OVERLOAD, ...overrides };
     const { writes, reads, elapsedUs, entries, elections } = cluster.offer(load);
     const applied = writes.filter(({ outcome }) => outcome === 'applied').length;
-    expect(listOutcomes(writes)).toEqual(['applied', 'Overloaded']);
+    const unknown = expectEarlyRejections(writes);
     expect(listOutcomes(reads)).toEqual(['answer']);
     expect((applied * load.valueBytes) / (elapsedUs / 1e6)).toBeGreaterThan(0.8 * NARROW.bytesPerSecond);
-    expect({ entries, elections }).toEqual({ entries: applied, elections: 0 });
+    expect({ entries, elections }).toEqual({ entries: applied + unknown, elections: 0 });
     cluster.cluster.run(1_000_000);
     expect(getWorstUs(cluster.offer(LIGHT_LOAD).writes)).toBeLessThan(300_000);
   });
@@ -48,7 +56,7 @@ describe.each(['raft', 'paxos'] as const)('%s', (protocol) => {
     const { writes, entries, elections } = cluster.offer({ ...OVERLOAD, perSecond: 120, seconds: 15 });
     expect(elections).toBe(0);
     expect(entries).toBe(writes.filter(({ outcome }) => outcome !== 'Overloaded').length);
-    expect(listOutcomes(writes.slice(-600)).sort()).toEqual(['Overloaded', 'applied']);
+    expectEarlyRejections(writes.slice(-600));
   });
 
   it('keeps a leader that gets only proposals for a while, but not one that its followers cannot hear', () => {
