@@ -248,8 +248,8 @@ export class RequestBatcher extends SerializableState {
       requestedTerm,
       commands,
     });
-    // The other members' requests are unknown here. If this member's own have to wait, the cluster is not idle.
-    const otherBytes = this.#unsent.length > 0 ? MAX_BATCH_BYTES : this.#flightBytes;
+    // The other members' requests are unknown here. Only a batch that is this member's only one may meet no queue.
+    const otherBytes = this.#unsent.length > 0 || this.#flightBytes > 0 ? MAX_BATCH_BYTES : 0;
     const sample = { sentAtUs: this.#windowContext.nowUs, bytes, flightBytes: this.#flightBytes + bytes, otherBytes };
     return { ...sample, batchId, commandIds: commands.map(({ sequence }) => sequence), readIds, operation };
   }
