@@ -73,22 +73,23 @@ describe.skipIf(lacksChromium)('the end of a lesson', () => {
 
 describe.skipIf(lacksChromium)('the end of a step, on a phone', () => {
   const lab = serveLab();
-  // Runs in the page. Returns how many pixels of the picture are scrolled out of view although they would fit.
-  const OFFSCREEN_PX_SCRIPT = `(() => {
-    const { top, bottom, height } = document.querySelector('.stage').getBoundingClientRect();
+  // Runs in the page. Returns how many pixels of an element are scrolled out of view although they would fit.
+  const measureOffscreenPx = (selector: string) => `(() => {
+    const { top, bottom, height } = document.querySelector('${selector}').getBoundingClientRect();
     return Math.min(height, innerHeight) - (Math.min(bottom, innerHeight) - Math.max(top, 0));
   })()`;
 
   // One step for each kind of picture.
   test.each(sampleCases(['breaker/2', 'chaos/2', 'retries/2', 'causality/3', 'levels/3', 'reads/3', 'quorums/1'], 2))(
-    '%s keeps its picture in the viewport, and so does the next step',
+    '%s shows its picture, or the correction of a wrong guess, and the next step starts at the top',
     async (step) => {
       const options = { viewport: PHONE, isMobile: true, hasTouch: true, reducedMotion: 'reduce' } as const;
       const page = await lab.openFastForwarded(`#lessons/${step}`, options);
       await page.locator('.stage > *').first().waitFor();
       await page.locator('.option').last().tap();
       await page.locator('.act.main:focus').waitFor();
-      expect(await page.evaluate(OFFSCREEN_PX_SCRIPT)).toBeLessThan(1);
+      const isWrong = (await page.locator('.option.wrong').count()) > 0;
+      expect(await page.evaluate(measureOffscreenPx(isWrong ? '.answer' : '.stage'))).toBeLessThan(1);
       await page.locator('.act.main').tap();
       await page.getByText('Guess first').waitFor();
       await expect.poll(() => page.evaluate('scrollY')).toBe(0);
