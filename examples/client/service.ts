@@ -19,8 +19,8 @@ const PRICE_CENTS = 250;
 let isStopping = false;
 
 async function fetchPrice(): Promise<number> {
-  // An instance that has left the list may have been its last one.
-  if (isStopping) return PRICE_CENTS;
+  // The list is empty until the first instance has seen itself, and once the last one has left.
+  if (isStopping || instances.addresses.length === 0) return PRICE_CENTS;
   const response = await prices.fetch('/price');
   const text = await response.text();
   if (!response.ok) throw new Error(`The price service answered with ${response.status}.`);
