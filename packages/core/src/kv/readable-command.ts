@@ -1,5 +1,5 @@
 /** Decodes the store's commands for a listing of the log. */
-import { equalBytes, text, utf8 } from '../base/bytes.ts';
+import { text } from '../base/bytes.ts';
 import { isEpochChange } from '../consensus/epochs.ts';
 import { decodeKvRequest } from './index.ts';
 
@@ -15,10 +15,18 @@ export function decodeStoreCommand(bytes: Uint8Array): { readonly command: Store
 
 /** Leaves out the fields that are not set. Lease ids become strings, because JSON has no such large integers. */
 function toReadable(value: unknown): unknown {
-  if (value instanceof Uint8Array) return equalBytes(utf8(text(value)), value) ? text(value) : [...value];
+  if (value instanceof Uint8Array) return toTextOrNumbers(value);
   if (Array.isArray(value)) return value.map(toReadable);
   if (typeof value === 'bigint') return String(value);
   if (typeof value !== 'object' || value === null) return value;
   const fields = Object.entries(value).filter(([, field]) => field !== undefined && field !== false && field !== 0n);
   return Object.fromEntries(fields.map(([name, field]) => [name, toReadable(field)]));
+}
+
+function toTextOrNumbers(bytes: Uint8Array): string | number[] {
+  try {
+    return text(bytes);
+  } catch {
+    return [...bytes];
+  }
 }
