@@ -72,10 +72,10 @@ function probeRenewals() {
   });
   wrapMethod(Lessor.prototype, 'renew', (renew, _, lease) => {
     const isRenewed = renew();
-    if (isRenewed) oracle.leaseRenewals.push({ id: lease, term: probed.driver.status().term, atUs: oracle.nowUs });
     if (isRenewed && !oracle.isRestoring && expiryTerms.get(lease) === probed.driver.status().term)
       oracle.fail('Lease Renewal', `lease ${lease} was renewed after its revocation had been proposed`);
-    if (isRenewed) oracle.renewals.push({ lease, member: probed.id, status: probed.driver.status() });
+    if (isRenewed)
+      oracle.renewals.push({ lease, member: probed.id, status: probed.driver.status(), atUs: oracle.nowUs });
     return isRenewed;
   });
   wrapMethod(LeaseKeeper.prototype, 'keepAlive', async (keepAlive, id) => {

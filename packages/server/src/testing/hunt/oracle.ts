@@ -19,7 +19,6 @@ export class Oracle {
   onLog = (_name, _entry) => {};
   /** Every renewal of a lease, with the member that made it. */
   renewals = [];
-  leaseRenewals = [];
   /** What each machine's `SessionHolder` has saved. */
   sessionJournals = {};
   /** The kinds of the operations that the workload has begun, and of those that have succeeded. */
@@ -90,7 +89,7 @@ export class Oracle {
 
   /** Judges a hand-over at once, because few leases of a run last until their new deadline. Clocks may drift by a tenth. */
   onLeaseHandedOver({ id, ttlSeconds }, term, remainingUs) {
-    const renewal = this.leaseRenewals.findLast((each) => each.id === id && each.term <= term);
+    const renewal = this.renewals.findLast(({ lease, status }) => lease === id && status.term <= term);
     const idleUs = ttlSeconds * 1_000_000 - remainingUs;
     if (remainingUs > 0 && 0.9 * idleUs > this.nowUs - renewal?.atUs + 1_000)
       this.fail('Lease hand-over', `lease ${id} has lost ${idleUs} µs, but was renewed at ${renewal.atUs}`);
