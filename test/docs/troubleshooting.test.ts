@@ -47,7 +47,7 @@ const EXEMPT_CODES = {
 
 /** Matches an error code at the point where an error, a replica's effect or a warning is created. */
 const CODE_USE =
-  /(?:Error\(\s*|code: |super\(\s*|(?:unfit|failed)\(\s*|onWarning\?\.\(|name = (?='Assertion))'([A-Z][a-z]\w+)'/g;
+  /(?:Error\(\s*|code: |super\(\s*|(?:unfit|failed|warnOnce)\(\s*|onWarning\?\.\(|name = (?='Assertion))'([A-Z][a-z]\w+)'/g;
 /** Matches the declaration of a union type of error codes. */
 const CODE_UNION = /^export type \w*Code =[^]*?';$/gm;
 

@@ -4,15 +4,12 @@ import type { Duration } from '../store/types.ts';
 import type { Clock } from '../support/clock.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { misuseError } from '../support/error.ts';
-
-let hasWarnedOfError = false;
+import { warnOnce } from '../support/warnings.ts';
 
 export function serializeValue(value: unknown): string {
   return toJson(value, (path) => {
-    if (hasWarnedOfError) return;
-    hasWarnedOfError = true;
     const message = `A job's ${path} is an Error, whose message and stack JSON drops. Pass the fields that the job needs.`;
-    process.emitWarning(message, { code: 'ErrorInValue' });
+    warnOnce('ErrorInValue', 'job', message);
   });
 }
 
