@@ -4,3 +4,7 @@ import { DEFAULT_TIMING } from '@polder/core/internal';
 export function getElectionTimeoutMs(timing: { readonly electionTimeoutUs?: number } | undefined): number {
   return (timing?.electionTimeoutUs ?? DEFAULT_TIMING.electionTimeoutUs) / 1_000;
 }
+
+export function getProposalTimeoutMs(timing: { readonly proposalTimeoutUs?: number } | undefined): number {
+  return (timing?.proposalTimeoutUs ?? DEFAULT_TIMING.proposalTimeoutUs) / 1_000;
+}

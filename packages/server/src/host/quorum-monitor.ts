@@ -10,9 +10,8 @@
  * During an election the members still hear from each other, so requests wait for the new leader.
  */
 import { type DriverStatus, type RaftTiming, votingSets } from '@polder/core';
-import { DEFAULT_TIMING } from '@polder/core/internal';
 import type { Cancel } from '../base/clock.ts';
-import { getElectionTimeoutMs } from '../base/timing.ts';
+import { getElectionTimeoutMs, getProposalTimeoutMs } from '../base/timing.ts';
 import type { PeerRecords } from '../transport/peer-records.ts';
 
 /**
@@ -54,12 +53,11 @@ export class QuorumMonitor {
   #stopPolling: Cancel | null = null;
 
   constructor(options: QuorumMonitorOptions) {
-    const { proposalTimeoutUs = DEFAULT_TIMING.proposalTimeoutUs } = options.timing;
     this.#options = options;
     this.#electionTimeoutMs = getElectionTimeoutMs(options.timing);
     this.#pollIntervalMs = this.#electionTimeoutMs / POLLS_PER_TIMEOUT;
     this.#pollDelayMs = this.#pollIntervalMs;
-    this.#gracePeriodMs = proposalTimeoutUs / 1_000;
+    this.#gracePeriodMs = getProposalTimeoutMs(options.timing);
     this.#startedAtMs = this.#options.records.clock.nowMs();
     this.#silenceStartMs = this.#startedAtMs + this.#gracePeriodMs;
   }

@@ -7,7 +7,6 @@ import {
   type ReadOutcome,
   SnapshotEncoder,
 } from '@polder/core';
-import { DEFAULT_TIMING } from '@polder/core/internal';
 import {
   abortError,
   NotLeaderError,
@@ -16,6 +15,7 @@ import {
   stoppingError,
 } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
+import { getElectionTimeoutMs, getProposalTimeoutMs } from '../base/timing.ts';
 import { Waiters } from '../base/waiting.ts';
 import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';
 import { CallScheduler, type CallSchedulers } from './call-scheduler.ts';
@@ -63,12 +63,8 @@ export class Requests<Result, Query, Answer> {
     );
     this.#reads = new LinearizableReads(options.clock, telemetry.requests.createObserver('read'));
     this.#waiters = new Waiters(options.clock);
-    const {
-      electionTimeoutUs = DEFAULT_TIMING.electionTimeoutUs,
-      proposalTimeoutUs = DEFAULT_TIMING.proposalTimeoutUs,
-    } = options.timing ?? {};
-    const common = { clock: options.clock, maxTimeoutMs: proposalTimeoutUs / 1_000, scheduleTick };
-    const open = { freeBytes: Number.POSITIVE_INFINITY, targetDelayUs: electionTimeoutUs };
+    const common = { clock: options.clock, maxTimeoutMs: getProposalTimeoutMs(options.timing), scheduleTick };
+    const open = { freeBytes: Number.POSITIVE_INFINITY, targetDelayUs: getElectionTimeoutMs(options.timing) * 1_000 };
     const full = { ...open, freeBytes: 0 };
     this.schedulers = {
       read: new CallScheduler({ ...common, getRoom: () => (this.#reads.hasBacklog ? full : open) }),

@@ -1,6 +1,5 @@
-import { brandClass } from '@polder/core/internal';
-
 /** Maelstrom's message bodies and error codes. */
+import { brandClass } from '@polder/core/internal';
 
 /** A message without its sender and receiver. */
 export interface Body {

@@ -1,4 +1,5 @@
-import { ByteReader, ByteWriter, PolderError, protocolOf } from '@polder/core';
+import { ByteReader, PolderError, protocolOf } from '@polder/core';
+import { encodeToBytes } from '@polder/core/internal';
 import type { Lessor } from '@polder/core/kv';
 import { leaseTimesCodec } from '@polder/core/kv/internal';
 import { CHANNELS } from '../../base/channels.ts';
@@ -22,9 +23,7 @@ export function connectHandOver(
     const { role, term } = host.status();
     // The lessor also rests while the leader's state is repaired, and then renews in the same term again.
     if (role === 'leader' && term === times.term) return;
-    const writer = new ByteWriter();
-    leaseTimesCodec.encode(writer, times);
-    const frame = writer.finish();
+    const frame = encodeToBytes((writer) => leaseTimesCodec.encode(writer, times));
     for (const peer of host.links.reachable()) network.send(peer, frame);
   };
 }
