@@ -30,6 +30,7 @@ describe.each(['raft', 'paxos'] as const)('%s', (protocol) => {
     const { writes, reads, elapsedUs, entries, elections } = cluster.offer(load);
     const applied = writes.filter(({ outcome }) => outcome === 'applied').length;
     const unknown = expectEarlyRejections(writes);
+    expect(overrides.at?.length === 2 ? 0 : unknown).toBe(0);
     expect(listOutcomes(reads)).toEqual(['answer']);
     expect((applied * load.valueBytes) / (elapsedUs / 1e6)).toBeGreaterThan(0.8 * NARROW.bytesPerSecond);
     expect({ entries, elections }).toEqual({ entries: applied + unknown, elections: 0 });
