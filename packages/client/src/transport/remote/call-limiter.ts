@@ -4,6 +4,10 @@ import { LinkedController } from '../../support/linked-controller.ts';
 /** A call weighs this much more than its request, so at most 2,048 are in flight. */
 const CALL_OVERHEAD_BYTES = 8 * 1024;
 const MAX_FLIGHT_BYTES = 16 * 1024 * 1024;
+const MAX_CALLS = MAX_FLIGHT_BYTES / CALL_OVERHEAD_BYTES;
+const MIN_CALLS = 64;
+/** Under lasting overload, the member gets one call that fails for this many that succeed. */
+const SUCCESSES_PER_FAILURE = 32;
 const SWEEP_MS = 50;
 /** Each rejection costs an error, so a sweep yields after this many. */
 const MAX_SWEPT_CALLS = 1_000;
@@ -22,13 +26,17 @@ export class CallLimiter {
   /** The waiters before this index have had their turn. */
   #next = 0;
   #flightBytes = 0;
+  #flightCalls = 0;
+  /** With a fixed limit, a starved member would spend all its time on reading calls and rejecting them. */
+  #maxCalls = MAX_CALLS;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   tryAcquire(bytes: number): boolean {
-    if (this.#flightBytes >= MAX_FLIGHT_BYTES) return false;
+    if (this.#flightBytes >= MAX_FLIGHT_BYTES || this.#flightCalls >= this.#maxCalls) return false;
+    this.#flightCalls++;
     this.#flightBytes += bytes + CALL_OVERHEAD_BYTES;
     return true;
   }
@@ -45,7 +53,11 @@ export class CallLimiter {
     return link === undefined ? permit : permit.finally(() => link.release());
   }
 
-  release(bytes: number): void {
+  /** A call that failed by overload takes its place with it, until successes or an idle moment bring that back. */
+  release(bytes: number, isOverloaded: boolean): void {
+    const maxCalls = this.#maxCalls + (isOverloaded ? -1 : 1 / SUCCESSES_PER_FAILURE);
+    this.#maxCalls = Math.min(MAX_CALLS, Math.max(MIN_CALLS, maxCalls));
+    if (--this.#flightCalls === 0) this.#maxCalls = MAX_CALLS;
     this.#flightBytes -= bytes + CALL_OVERHEAD_BYTES;
     for (; this.#next < this.#waiters.length; this.#next++) {
       const waiter = this.#waiters[this.#next] as Waiter;

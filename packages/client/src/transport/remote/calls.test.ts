@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { systemClock } from '../../support/clock.ts';
 import { asUrgent } from '../../support/urgent.ts';
 import { RequestSender } from './calls.ts';
@@ -40,4 +41,16 @@ it.each([
   const outcomes = createMember().burst(100, 2 ** 20, { timeout });
   await vi.runAllTimersAsync();
   expect(await outcomes).toEqual(Array(100).fill('TooManyRequests notApplied').fill('applied', 0, count));
+});
+
+it('sends an overloaded member few writes at once, until the burst is over', async () => {
+  const { call, burst } = createMember();
+  const overloaded = new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: too many requests');
+  call.mockImplementation(() => systemClock.sleep(2_000).then(() => Promise.reject(overloaded)));
+  void burst(5_000, 0);
+  await vi.runAllTimersAsync();
+  expect(call).toHaveBeenCalledTimes(2_048 + 64);
+  call.mockClear();
+  void burst(5_000, 0);
+  expect(call).toHaveBeenCalledTimes(2_048);
 });

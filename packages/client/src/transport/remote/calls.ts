@@ -79,10 +79,14 @@ export class RequestSender {
     if (URGENT in options) return call.run(method, message, trace);
     const limiter = this.#limiters[type];
     if (!limiter.tryAcquire(message.length)) await call.waitForPermit(limiter, message.length);
+    let isOverloaded = false;
     try {
       return await call.run(method, message, trace);
+    } catch (error) {
+      isOverloaded = error instanceof ClientError && (error.code === 'TooManyRequests' || error.code === 'Timeout');
+      throw error;
     } finally {
-      limiter.release(message.length);
+      limiter.release(message.length, isOverloaded);
     }
   }
 }
