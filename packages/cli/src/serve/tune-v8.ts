@@ -1,3 +1,4 @@
+import { performance } from 'node:perf_hooks';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
@@ -28,13 +29,16 @@ export function tuneV8(): void {
 
 /** The delay of the startup GC. By this time the member has joined its cluster. */
 const STARTUP_GC_DELAY_MS = 5_000;
+const MAX_IDLE_UTILIZATION = 0.5;
 
 /**
  * Frees about 6 MB of startup garbage. V8 collects only when a process allocates, so an idle member would never free
- * that memory.
+ * that memory. A busy member needs no help, and under a CPU quota the pause would approach an election timeout.
  */
 export function scheduleStartupGc(): void {
+  const atStart = performance.eventLoopUtilization();
   setTimeout(() => {
+    if (performance.eventLoopUtilization(atStart).utilization > MAX_IDLE_UTILIZATION) return;
     setFlagsFromString('--expose-gc');
     const collect = runInNewContext('gc') as () => void;
     // Reset the flag, because V8 accepts its code cache only under the flags with which the cache was written.
