@@ -1,20 +1,15 @@
 /** Offers three members more writes than they can commit, at a fixed rate, through clients with default settings. */
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { isMainThread, parentPort, Worker } from 'node:worker_threads';
 import { type ClientError, connect, type RemoteStore } from '@polder/client';
 import { etcdVersion } from '@polder/test-support/etcd-process';
 import { formatInteger, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import { type ComparedStore, installedStores, readResidentBytes } from './cluster.ts';
-import {
-  clientUrl,
-  limitBandwidth,
-  pauseRepeatedly,
-  readStatus,
-  runInNamespace,
-  setUpNetwork,
-  withMembers,
-} from './namespaces.ts';
+import { clientUrl, limitBandwidth, readStatus, runInNamespace, setUpNetwork, withMembers } from './namespaces.ts';
+import { limitCpu } from './quota.ts';
 
 const SCRIPT = fileURLToPath(import.meta.url);
 const IDS = [1, 2, 3];
@@ -23,11 +18,14 @@ const QUICK_SECONDS = 20;
 const TRIES = 3;
 const TICK_MS = 20;
 const RECOVERY_MS = 10_000;
+const WARM_UP_MS = 20_000;
+const WARM_UP_CALLERS = 32;
 
 interface Row {
   readonly title: string;
   readonly valueBytes: number;
   readonly perSecond: number;
+  readonly isWarm?: true;
   /** Lasts until the members have ended. */
   readonly restrict: (pids: readonly number[]) => void;
 }
@@ -36,15 +34,13 @@ function narrowLinks(): void {
   for (const id of IDS) limitBandwidth(id, '10mbit');
 }
 
+const STARVED = { valueBytes: 256, perSecond: 2_000, restrict: (pids: readonly number[]) => limitCpu(pids, 0.1) };
+
 const ROWS: Readonly<Record<string, Row>> = {
   twice: { title: '10 Mbit/s, 50 puts/s of 50 kB', valueBytes: 50_000, perSecond: 50, restrict: narrowLinks },
   tenfold: { title: '10 Mbit/s, 250 puts/s of 50 kB', valueBytes: 50_000, perSecond: 250, restrict: narrowLinks },
-  cpu: {
-    title: 'a tenth of the time, 1,000 puts/s of 256 B',
-    valueBytes: 256,
-    perSecond: 1_000,
-    restrict: (pids) => pauseRepeatedly(pids, 90, 10),
-  },
+  cpu: { ...STARVED, title: 'a tenth of a core, 2,000 puts/s of 256 B', isWarm: true },
+  'cpu-cold': { ...STARVED, title: 'a tenth of a core, 2,000 puts/s of 256 B, cold' },
 };
 
 interface Load {
@@ -52,10 +48,10 @@ interface Load {
   readonly goodput: number;
   /** The outcomes of all tries. */
   readonly tries: Record<'applied' | 'notApplied' | 'unknown', number>;
-  readonly reads: readonly boolean[];
 }
 
 interface Measurement extends Load {
+  readonly reads: readonly boolean[];
   readonly lostLocks: number;
   readonly newTerms: number;
   readonly peakBytes: number;
@@ -92,8 +88,23 @@ function succeeds(call: Promise<unknown>): Promise<boolean> {
   );
 }
 
-/** Resolves after the last try. Each reader also reads once a second. */
-async function offerLoad(writers: RemoteStore[], readers: RemoteStore[], row: Row, seconds: number): Promise<Load> {
+function connectToEach(): Promise<RemoteStore[]> {
+  return Promise.all(IDS.map((id) => connect([clientUrl(id)])));
+}
+
+async function warmUp(stores: readonly RemoteStore[], row: Row): Promise<void> {
+  const value = new Uint8Array(row.valueBytes);
+  const endMs = performance.now() + WARM_UP_MS;
+  const write = async (store: RemoteStore, key: string): Promise<void> => {
+    while (performance.now() < endMs) await store.put(key, value);
+  };
+  const keys = Array.from({ length: WARM_UP_CALLERS }, (_, index) => `bulk/${index}`);
+  await Promise.all(stores.flatMap((store) => keys.map((key) => write(store, key))));
+}
+
+/** Resolves after the last try. It runs in a thread of its own, so that its stalls delay no renewal. */
+async function offerLoad(row: Row, seconds: number): Promise<Load> {
+  const writers = await connectToEach();
   const value = new Uint8Array(row.valueBytes);
   const tries = { applied: 0, notApplied: 0, unknown: 0 };
   const write = async (index: number): Promise<void> => {
@@ -107,16 +118,15 @@ async function offerLoad(writers: RemoteStore[], readers: RemoteStore[], row: Ro
     }
   };
   const writes: Promise<void>[] = [];
-  const reads: Promise<boolean>[] = [];
   const startMs = performance.now();
   for (let elapsed = 0; elapsed < seconds; elapsed = (performance.now() - startMs) / 1_000) {
     while (writes.length < elapsed * row.perSecond) writes.push(write(writes.length));
-    if (reads.length <= elapsed * readers.length) reads.push(...readers.map((store) => succeeds(store.get('k'))));
     await sleep(TICK_MS);
   }
   const goodput = tries.applied / seconds;
   await Promise.all(writes);
-  return { goodput, tries, reads: await Promise.all(reads) };
+  await Promise.allSettled(writers.map((store) => store.close()));
+  return { goodput, tries };
 }
 
 async function readTerm(): Promise<number> {
@@ -125,24 +135,30 @@ async function readTerm(): Promise<number> {
 }
 
 async function measure(row: Row, seconds: number, pids: readonly number[]): Promise<Measurement> {
-  const connectToEach = () => Promise.all(IDS.map((id) => connect([clientUrl(id)])));
-  const writers = await connectToEach();
   const readers = await connectToEach();
-  const locks = await Promise.all([...writers, ...readers].map((store, index) => store.lock(`lock/${index}`)));
+  if (row.isWarm) await warmUp(readers, row);
+  const locks = await Promise.all(readers.map((store, index) => store.lock(`lock/${index}`)));
   const firstTerm = await readTerm();
   row.restrict(pids);
-  const load = await offerLoad(writers, readers, row, seconds);
+  const generated = once(new Worker(SCRIPT, { argv: process.argv.slice(2) }), 'message');
+  const reads: Promise<boolean>[] = [];
+  for (let second = 0; second < seconds; second++) {
+    await sleep(1_000);
+    reads.push(...readers.map((store) => succeeds(store.get('k'))));
+  }
+  const [load] = (await generated) as [Load];
   await sleep(RECOVERY_MS);
   const startMs = performance.now();
   const hasRecovered = await succeeds(Promise.all(readers.map((store) => store.put('k', 'v'))));
   const measurement = {
     ...load,
     laterPutMs: hasRecovered ? performance.now() - startMs : null,
+    reads: await Promise.all(reads),
     lostLocks: locks.filter(({ signal }) => signal.aborted).length,
     newTerms: (await readTerm()) - firstTerm,
     peakBytes: Math.max(...pids.map((pid) => readResidentBytes(pid, 'VmHWM'))),
   };
-  await Promise.allSettled([...writers, ...readers].map((store) => store.close()));
+  await Promise.allSettled(readers.map((store) => store.close()));
   return measurement;
 }
 
@@ -154,7 +170,7 @@ export function formatOverloadTable(reports: readonly OverloadReport[]): string 
     goodput.toFixed(1),
     `${formatInteger(tries.unknown)} of ${formatInteger(tries.unknown + tries.notApplied)}`,
     `${reads.filter((isServed) => !isServed).length} of ${reads.length}`,
-    `${lostLocks} of ${2 * IDS.length}`,
+    `${lostLocks} of ${IDS.length}`,
     Number.isFinite(newTerms) ? String(newTerms) : 'no answer',
     `${formatInteger(peakBytes / 1e6)} MB`,
     laterPutMs === null ? 'fails' : `${formatInteger(laterPutMs)} ms`,
@@ -164,7 +180,8 @@ export function formatOverloadTable(reports: readonly OverloadReport[]): string 
 }
 
 const [, program, store, row = '', seconds] = process.argv;
-if (program === SCRIPT) {
+if (program === SCRIPT && !isMainThread) parentPort?.postMessage(await offerLoad(ROWS[row] as Row, Number(seconds)));
+else if (program === SCRIPT) {
   setUpNetwork(IDS);
   const run = (pids: readonly number[]) => measure(ROWS[row] as Row, Number(seconds), pids);
   process.stdout.write(JSON.stringify(await withMembers(store as ComparedStore, IDS, run)));
