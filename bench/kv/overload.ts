@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { isMainThread, parentPort, Worker } from 'node:worker_threads';
 import { type ClientError, connect, type RemoteStore } from '@polder/client';
 import { etcdVersion } from '@polder/test-support/etcd-process';
+import { callsPerSecond } from '../callers.ts';
 import { formatInteger, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import { type ComparedStore, installedStores, readResidentBytes } from './cluster.ts';
@@ -19,7 +20,7 @@ const TRIES = 3;
 const TICK_MS = 20;
 const RECOVERY_MS = 10_000;
 const WARM_UP_MS = 20_000;
-const WARM_UP_CALLERS = 32;
+const WARM_UP_CALLERS = 96;
 
 interface Row {
   readonly title: string;
@@ -48,11 +49,11 @@ interface Load {
   readonly goodput: number;
   /** The outcomes of all tries. */
   readonly tries: Record<'applied' | 'notApplied' | 'unknown', number>;
+  readonly lostLocks: number;
 }
 
 interface Measurement extends Load {
   readonly reads: readonly boolean[];
-  readonly lostLocks: number;
   readonly newTerms: number;
   readonly peakBytes: number;
   /** How long a put at every member took, ten seconds after the last try. Null if one failed. */
@@ -92,24 +93,25 @@ function connectToEach(): Promise<RemoteStore[]> {
   return Promise.all(IDS.map((id) => connect([clientUrl(id)])));
 }
 
-async function warmUp(stores: readonly RemoteStore[], row: Row): Promise<void> {
-  const value = new Uint8Array(row.valueBytes);
-  const endMs = performance.now() + WARM_UP_MS;
-  const write = async (store: RemoteStore, key: string): Promise<void> => {
-    while (performance.now() < endMs) await store.put(key, value);
-  };
-  const keys = Array.from({ length: WARM_UP_CALLERS }, (_, index) => `bulk/${index}`);
-  await Promise.all(stores.flatMap((store) => keys.map((key) => write(store, key))));
+/** Takes a lock through each client, and returns a function that counts the lost ones. */
+async function holdLocks(stores: readonly RemoteStore[], name: string): Promise<() => number> {
+  const locks = await Promise.all(stores.map((store, index) => store.lock(`${name}/${index}`)));
+  return () => locks.filter(({ signal }) => signal.aborted).length;
 }
 
-/** Resolves after the last try. It runs in a thread of its own, so that its stalls delay no renewal. */
+function putNext(stores: readonly RemoteStore[], index: number, value: Uint8Array): Promise<unknown> {
+  return (stores[index % stores.length] as RemoteStore).put(`bulk/${index % 100}`, value);
+}
+
+/** Resolves after the last try. It runs in a thread of its own, so that its stalls delay no reader. */
 async function offerLoad(row: Row, seconds: number): Promise<Load> {
   const writers = await connectToEach();
+  const countLostLocks = await holdLocks(writers, 'writer');
   const value = new Uint8Array(row.valueBytes);
   const tries = { applied: 0, notApplied: 0, unknown: 0 };
   const write = async (index: number): Promise<void> => {
     for (let count = 0; count < TRIES; count++) {
-      const outcome = await (writers[index % writers.length] as RemoteStore).put(`bulk/${index % 100}`, value).then(
+      const outcome = await putNext(writers, index, value).then(
         () => 'applied' as const,
         (error: ClientError) => error.outcome,
       );
@@ -125,8 +127,9 @@ async function offerLoad(row: Row, seconds: number): Promise<Load> {
   }
   const goodput = tries.applied / seconds;
   await Promise.all(writes);
+  const lostLocks = countLostLocks();
   await Promise.allSettled(writers.map((store) => store.close()));
-  return { goodput, tries };
+  return { goodput, tries, lostLocks };
 }
 
 async function readTerm(): Promise<number> {
@@ -136,8 +139,9 @@ async function readTerm(): Promise<number> {
 
 async function measure(row: Row, seconds: number, pids: readonly number[]): Promise<Measurement> {
   const readers = await connectToEach();
-  if (row.isWarm) await warmUp(readers, row);
-  const locks = await Promise.all(readers.map((store, index) => store.lock(`lock/${index}`)));
+  const value = new Uint8Array(row.valueBytes);
+  if (row.isWarm) await callsPerSecond((index) => putNext(readers, index, value), WARM_UP_CALLERS, WARM_UP_MS);
+  const countLostLocks = await holdLocks(readers, 'reader');
   const firstTerm = await readTerm();
   row.restrict(pids);
   const generated = once(new Worker(SCRIPT, { argv: process.argv.slice(2) }), 'message');
@@ -154,7 +158,7 @@ async function measure(row: Row, seconds: number, pids: readonly number[]): Prom
     ...load,
     laterPutMs: hasRecovered ? performance.now() - startMs : null,
     reads: await Promise.all(reads),
-    lostLocks: locks.filter(({ signal }) => signal.aborted).length,
+    lostLocks: load.lostLocks + countLostLocks(),
     newTerms: (await readTerm()) - firstTerm,
     peakBytes: Math.max(...pids.map((pid) => readResidentBytes(pid, 'VmHWM'))),
   };
@@ -170,7 +174,7 @@ export function formatOverloadTable(reports: readonly OverloadReport[]): string 
     goodput.toFixed(1),
     `${formatInteger(tries.unknown)} of ${formatInteger(tries.unknown + tries.notApplied)}`,
     `${reads.filter((isServed) => !isServed).length} of ${reads.length}`,
-    `${lostLocks} of ${IDS.length}`,
+    `${lostLocks} of ${2 * IDS.length}`,
     Number.isFinite(newTerms) ? String(newTerms) : 'no answer',
     `${formatInteger(peakBytes / 1e6)} MB`,
     laterPutMs === null ? 'fails' : `${formatInteger(laterPutMs)} ms`,
