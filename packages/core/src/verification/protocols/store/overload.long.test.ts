@@ -17,26 +17,29 @@ function expectEarlyRejections(writes: readonly { outcome: string }[]): number {
 }
 
 describe.each(['raft', 'paxos'] as const)('%s', (protocol) => {
-  it.each<[string, Conditions, Partial<Load>]>([
+  it.each<[title: string, conditions: Conditions, load: Partial<Load>, mayEndUnknown?: boolean]>([
     ['at all members', NARROW, {}],
     ['at the leader', NARROW, { at: [0] }],
     ['at one follower', NARROW, { at: [1] }],
-    ['at both followers', NARROW, { at: [1, 2], perSecond: 60, seconds: 20 }],
+    ['at both followers', NARROW, { at: [1, 2], perSecond: 60, seconds: 20 }, true],
     ['with small values', NARROW, { valueBytes: 500, perSecond: 400 }],
     ['on distant links', { ...NARROW, roundTripUs: 100_000, syncUs: 20_000 }, {}],
-  ])('keeps its rate, its leader and its reads under overload %s', (_, conditions, overrides) => {
-    const cluster = new LoadedCluster(protocol, conditions);
-    const load = { ...OVERLOAD, ...overrides };
-    const { writes, reads, elapsedUs, entries, elections } = cluster.offer(load);
-    const applied = writes.filter(({ outcome }) => outcome === 'applied').length;
-    const unknown = expectEarlyRejections(writes);
-    expect(overrides.at?.length === 2 ? 0 : unknown).toBe(0);
-    expect(listOutcomes(reads)).toEqual(['answer']);
-    expect((applied * load.valueBytes) / (elapsedUs / 1e6)).toBeGreaterThan(0.8 * NARROW.bytesPerSecond);
-    expect({ entries, elections }).toEqual({ entries: applied + unknown, elections: 0 });
-    cluster.cluster.run(1_000_000);
-    expect(getWorstUs(cluster.offer(LIGHT_LOAD).writes)).toBeLessThan(300_000);
-  });
+  ])(
+    'keeps its rate, its leader and its reads under overload %s',
+    (_, conditions, overrides, mayEndUnknown = false) => {
+      const cluster = new LoadedCluster(protocol, conditions);
+      const load = { ...OVERLOAD, ...overrides };
+      const { writes, reads, elapsedUs, entries, elections } = cluster.offer(load);
+      const applied = writes.filter(({ outcome }) => outcome === 'applied').length;
+      const unknown = expectEarlyRejections(writes);
+      expect(mayEndUnknown ? 0 : unknown).toBe(0);
+      expect(listOutcomes(reads)).toEqual(['answer']);
+      expect((applied * load.valueBytes) / (elapsedUs / 1e6)).toBeGreaterThan(0.8 * NARROW.bytesPerSecond);
+      expect({ entries, elections }).toEqual({ entries: applied + unknown, elections: 0 });
+      cluster.cluster.run(1_000_000);
+      expect(getWorstUs(cluster.offer(LIGHT_LOAD).writes)).toBeLessThan(300_000);
+    },
+  );
 
   it.each<[string, Conditions, number, Conditions]>([
     ['a round trip of 300 ms', { ...NARROW, roundTripUs: 300_000 }, 3, { ...NARROW, roundTripUs: 300_000 }],
