@@ -1,10 +1,8 @@
 import type { Clock } from '../../support/clock.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 
-/** A call weighs this much more than its request, so at most 2,048 are in flight. */
-const CALL_OVERHEAD_BYTES = 8 * 1024;
 const MAX_FLIGHT_BYTES = 16 * 1024 * 1024;
-const MAX_CALLS = MAX_FLIGHT_BYTES / CALL_OVERHEAD_BYTES;
+const MAX_CALLS = 2_048;
 const MIN_CALLS = 64;
 /** Under lasting overload, the member gets one call that fails for this many that succeed. */
 const SUCCESSES_PER_FAILURE = 32;
@@ -37,7 +35,7 @@ export class CallLimiter {
   tryAcquire(bytes: number): boolean {
     if (this.#flightBytes >= MAX_FLIGHT_BYTES || this.#flightCalls >= this.#maxCalls) return false;
     this.#flightCalls++;
-    this.#flightBytes += bytes + CALL_OVERHEAD_BYTES;
+    this.#flightBytes += bytes;
     return true;
   }
 
@@ -58,7 +56,7 @@ export class CallLimiter {
     const maxCalls = this.#maxCalls + (isOverloaded ? -1 : 1 / SUCCESSES_PER_FAILURE);
     this.#maxCalls = Math.min(MAX_CALLS, Math.max(MIN_CALLS, maxCalls));
     if (--this.#flightCalls === 0) this.#maxCalls = MAX_CALLS;
-    this.#flightBytes -= bytes + CALL_OVERHEAD_BYTES;
+    this.#flightBytes -= bytes;
     for (; this.#next < this.#waiters.length; this.#next++) {
       const waiter = this.#waiters[this.#next] as Waiter;
       if (waiter.resolve === null || waiter.latestStartMs < this.#clock.monotonicMs()) continue;
