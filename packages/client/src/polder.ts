@@ -3,6 +3,7 @@ import { request as requestTls } from 'node:https';
 import { Readable } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { certificateProof, PROOF_HEADER } from './grpc/certificate-proof.ts';
+import { lookup } from './grpc/lookup.ts';
 import { explainTlsFailure, TLS_CLOSED_HINT } from './grpc/reasons.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './membership.ts';
 import { ClientError, misuseError, redactAddress } from './support/error.ts';
@@ -156,7 +157,7 @@ export class PolderMember {
     return new Promise((resolve, reject) => {
       const { ca, cert, key } = this.#options.tls ?? {};
       const request = requestTls(url, {
-        ...{ ca, cert, key, ...options },
+        ...{ ca, cert, key, lookup, ...options },
         ...(signal === undefined ? {} : { signal }),
         // The channel binding is computed right after the handshake, so the connection must be new.
         ...(useChannelBinding ? { agent: false } : {}),

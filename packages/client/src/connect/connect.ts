@@ -1,7 +1,10 @@
+import { isIP } from 'node:net';
+import { resolveHost } from '../grpc/lookup.ts';
 import { createRegisters } from '../registers/index.ts';
 import { TransportStore } from '../store/basic-store.ts';
 import type { BasicStore, RemoteStore, RequestOptions } from '../store/types.ts';
 import { type Clock, systemClock } from '../support/clock.ts';
+import { waitAtMost } from '../support/deadline.ts';
 import { checkOptions, requireType } from '../support/options.ts';
 import { checkSchemes, type Endpoint, Endpoints } from '../transport/http2/endpoints.ts';
 import { Failover } from '../transport/http2/failover.ts';
@@ -66,6 +69,16 @@ export async function connectBasicStore(
     return new RegisterOperations(new RegisterMembers(environment), environment, prefix ?? '');
   });
   try {
+    const { host } = failoverOptions.endpoints.inDialOrder()[0] as Endpoint;
+    if (options.timeout === undefined && isIP(host) === 0) {
+      // The default timeout starts after the first lookup. A failure is reported below.
+      const progress = Promise.race([resolveHost(host), requestConnections.getConnection(transport.closeSignal)]);
+      await waitAtMost(
+        environment,
+        { signal: options.signal, timeoutMs: null },
+        progress.catch(() => null),
+      );
+    }
     const connectStore = (limits: RequestOptions) => waitForFirstConnection(requestConnections, limits);
     await (requireLeader ? connectStore(options) : (await loadRegisters()).connect(options, connectStore));
   } catch (error) {

@@ -7,6 +7,7 @@ import { type StreamOptions, streamCall } from './client-stream.ts';
 import { DETAILS_TRAILER, decodeDetails } from './details.ts';
 import { frameMessage } from './frame.ts';
 import { clientTiming, KeepAlive, onTooManyPings } from './keep-alive.ts';
+import { lookup } from './lookup.ts';
 import { CERTIFICATE_REQUIRED_HINT, explainTlsFailure, TLS_CLOSED_HINT } from './reasons.ts';
 import { decodeGrpcMessage, formatGrpcTimeout, GrpcCode, GrpcError } from './status.ts';
 
@@ -109,8 +110,8 @@ export class GrpcClient {
         const mayBeUntrusted = cause instanceof ClosedByServerError && tls?.cert !== undefined;
         reject(new GrpcError(code, text, { neverSent: true, mayBeUntrusted, cause }));
       };
-      restartTimer();
-      socket.once('connect', restartTimer).once('secureConnect', restartTimer);
+      if (isIP(host) !== 0) restartTimer();
+      socket.once('lookup', restartTimer).once('connect', restartTimer).once('secureConnect', restartTimer);
       session.on('error', fail);
       // Listen on the socket too, because the session gets no event if the server closes the connection after the
       // client's part of the handshake.
@@ -293,10 +294,10 @@ function describeConnectFailure(cause: Error, tls: ClientCredentials | undefined
 }
 
 function dial(host: string, port: number, tls: ClientCredentials | undefined): Socket {
-  if (tls === undefined) return connectTcp({ host, port });
+  if (tls === undefined) return connectTcp({ host, port, lookup });
   // The server name in TLS cannot be an IP address (RFC 6066 §3).
   const name = isIP(host) === 0 ? { servername: host } : {};
-  return connectTls({ ...tls, ...name, host, port, ALPNProtocols: ['h2'] });
+  return connectTls({ ...tls, ...name, host, port, lookup, ALPNProtocols: ['h2'] });
 }
 
 function refusedStreamError(): GrpcError {

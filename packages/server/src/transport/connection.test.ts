@@ -18,8 +18,11 @@ beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] 
 afterEach(() => void vi.useRealTimers());
 
 /** Creates member 1's side of a connection. */
-function createConnection(side: 'dialled' | 'accepted') {
-  const socket = Object.assign(new Duplex({ read() {}, write: (_, __, done) => done() }), { setNoDelay() {} });
+function createConnection(side: 'dialled' | 'accepted', connecting = false) {
+  const socket = Object.assign(new Duplex({ read() {}, write: (_, __, done) => done() }), {
+    connecting,
+    setNoDelay() {},
+  });
   const counters = { bytesReceived: 0, garbage: 0, handshakeTimeouts: 0, WrongCluster: 0 };
   const frames: number[][] = [];
   const connection = new Connection({
@@ -53,6 +56,16 @@ test('the handshake timeout closes a connection stalled mid-hello, but not an es
   vi.advanceTimersByTime(HANDSHAKE_TIMEOUT_MS);
   expect([stalled.socket.destroyed, stalled.counters.handshakeTimeouts]).toEqual([true, 1]);
   expect(established.connection.isOpen).toBe(true);
+});
+
+test('the handshake timeout starts after the name lookup', () => {
+  const { socket } = createConnection('dialled', true);
+  vi.advanceTimersByTime(2 * HANDSHAKE_TIMEOUT_MS);
+  socket.emit('connectionAttempt');
+  vi.advanceTimersByTime(HANDSHAKE_TIMEOUT_MS - 1);
+  expect(socket.destroyed).toBe(false);
+  vi.advanceTimersByTime(1);
+  expect(socket.destroyed).toBe(true);
 });
 
 test.each([

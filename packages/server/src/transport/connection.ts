@@ -68,7 +68,7 @@ export class Connection {
   isRelayed: boolean;
   /** How long connecting and the handshake took. That is at least two round trips. */
   openingMs = 0;
-  readonly #createdAtMs = performance.now();
+  #startedAtMs = 0;
   /** Set by the sender with its first paced frame. It gets this connection's receipts. */
   pacer: Pacer | null = null;
   readonly #options: ConnectionOptions;
@@ -79,7 +79,7 @@ export class Connection {
   /** An inbound hello whose validation is deferred, because a greeting frame may follow it. */
   #pendingHello: Hello | null = null;
   #isClosed = false;
-  readonly #handshakeTimer: NodeJS.Timeout;
+  #handshakeTimer: NodeJS.Timeout | undefined;
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
@@ -87,7 +87,10 @@ export class Connection {
     const { socket } = options;
     const reason =
       options.isOutbound && options.to !== ANY_MEMBER ? describeUnresponsivePeer(options.to) : 'no handshake in time';
-    this.#handshakeTimer = setTimeout(() => this.#abort('handshakeTimeouts', reason), HANDSHAKE_TIMEOUT_MS);
+    afterLookup(socket, () => {
+      this.#startedAtMs = performance.now();
+      this.#handshakeTimer = setTimeout(() => this.#abort('handshakeTimeouts', reason), HANDSHAKE_TIMEOUT_MS);
+    });
     socket.setNoDelay(true);
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk));
     // 'close' follows every error.
@@ -98,6 +101,10 @@ export class Connection {
 
   get isOpen(): boolean {
     return this.#peerHello !== null && !this.#isClosed;
+  }
+
+  get remoteHost(): string | undefined {
+    return this.#options.socket.remoteAddress;
   }
 
   get queuedBytes(): number {
@@ -238,7 +245,7 @@ export class Connection {
     if (rejection !== null) return this.#reject(rejection);
     clearTimeout(this.#handshakeTimer);
     this.#peerHello = hello;
-    this.openingMs = performance.now() - this.#createdAtMs;
+    this.openingMs = performance.now() - this.#startedAtMs;
     this.#reader.maxBytes = MAX_FRAME_BYTES;
     if (!isOutbound) this.#sendHello(hello.member, hello.to === ANY_MEMBER);
     onOpen(hello);
@@ -272,6 +279,12 @@ export class Connection {
     this.#isClosed = true;
     this.#options.onClose(this.#peerHello !== null);
   }
+}
+
+/** Calls back once a new socket's name lookup is over. That may be slow, and has a time limit of its own. */
+export function afterLookup(socket: Socket, callback: () => void): void {
+  if (socket.connecting) socket.once('connectionAttempt', callback);
+  else callback();
 }
 
 export function describeUnresponsivePeer(member: number): string {

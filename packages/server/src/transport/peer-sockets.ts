@@ -1,5 +1,6 @@
 /** Opens connections between members: plain TCP or TLS. */
 import { connect, createServer, isIP, type Server, type Socket } from 'node:net';
+import { lookup } from '@polder/client/grpc/lookup';
 import { assert } from '@polder/core';
 import { HANDSHAKE_TIMEOUT_MS } from './connection.ts';
 import type { Address } from './peer.ts';
@@ -9,15 +10,15 @@ import { createTlsServer } from './tls/server.ts';
 
 export interface PeerSockets {
   createServer(onConnection: (socket: Socket) => void): Server;
-  /** `stream` is a tunnel to the address, to be used instead of a new TCP connection. */
-  connect(address: Address, stream?: Socket): Socket;
+  /** `stream` is a tunnel to the address, to be used instead of a new TCP connection. `ip` spares the name lookup. */
+  connect(address: Address & { readonly ip?: string | undefined }, stream?: Socket): Socket;
   /** Returns whether the peer's certificate is valid for this host. Always true without TLS. */
   isCertifiedFor(socket: Socket, host: string): boolean;
 }
 
 export const PLAIN_TCP: PeerSockets = {
   createServer,
-  connect: ({ host, port }, stream) => stream ?? connect({ host, port }),
+  connect: ({ host, port, ip = host }, stream) => stream ?? connect({ host: ip, port, lookup }),
   isCertifiedFor: () => true,
 };
 
@@ -32,15 +33,16 @@ export function tlsSockets(certificates: Certificates): PeerSockets {
   return {
     createServer: (onConnection) =>
       createTlsServer({ certificates, handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS }, onConnection),
-    connect: ({ host, port }, stream) => {
+    connect: ({ host, port, ip = host }, stream) => {
       const sniOption = isIP(host) === 0 ? { servername: host } : {};
       return connectTls({
         ...certificates.current(),
         ...certificates.ciphers,
         ...sniOption,
         ...(stream === undefined ? {} : { socket: stream }),
-        host,
+        host: ip,
         port,
+        lookup,
         minVersion: 'TLSv1.2',
         checkServerIdentity: (hostname, certificate) => {
           const code = certificates.findRejectionCode(certificate.raw);

@@ -147,6 +147,11 @@ export class Peer {
     return this.#outgoingConnection?.isOpen === true ? this.#dialledAddress : undefined;
   }
 
+  /** The IP address behind `directAddress`. */
+  get directIp(): string | undefined {
+    return this.#outgoingConnection?.remoteHost;
+  }
+
   /** Whether an injected fault prevents direct connections, as a broken cable would. */
   get isLinkBroken(): boolean {
     return this.#isLinkBroken;

@@ -23,24 +23,25 @@ export async function dialInTurn(
   endpoints: readonly Endpoint[],
   dial: (endpoint: Endpoint) => Promise<MemberConnection>,
   clock: Clock,
-  shouldRedial: (endpoint: Endpoint) => boolean = () => false,
+  shouldRedial: (endpoint: Endpoint, sinceFailureMs: number) => boolean = () => false,
 ): Promise<MemberConnection> {
   const connected = new AbortController();
   const attempts: Promise<MemberConnection>[] = [];
-  const failed = new Set<Endpoint>();
+  const failedAtMs = new Map<Endpoint, number>();
   const begin = (endpoint: Endpoint): Promise<unknown> => {
     const attempt = dial(endpoint);
     attempts.push(attempt);
-    failed.delete(endpoint);
+    failedAtMs.delete(endpoint);
     return attempt.then(
       () => connected.abort(),
-      () => failed.add(endpoint),
+      () => failedAtMs.set(endpoint, clock.monotonicMs()),
     );
   };
   const stagger = <T>(task: Promise<T>) => Promise.race([task, clock.sleep(DIAL_STAGGER_MS, connected.signal, true)]);
   for (const endpoint of endpoints) if (!connected.signal.aborted) await stagger(begin(endpoint));
   const allSettled = Promise.allSettled(attempts);
   while ((await stagger(allSettled)) === undefined && !connected.signal.aborted)
-    for (const endpoint of [...failed].filter(shouldRedial)) void begin(endpoint);
+    for (const [endpoint, atMs] of failedAtMs)
+      if (shouldRedial(endpoint, clock.monotonicMs() - atMs)) void begin(endpoint);
   return Promise.any(attempts);
 }

@@ -20,6 +20,8 @@ const DISCOVERY_INTERVAL_MS = 10_000;
 /** A cluster of one or two members is likely to grow, and may then lose the only member that this client knows. */
 const SMALL_CLUSTER_DISCOVERY_INTERVAL_MS = 1_000;
 const DISCOVERY_TIMEOUT_MS = 2_000;
+/** A member that failed is dialed again after this time, even if another one's name lookup is still pending. */
+const REDIAL_MS = 3_000;
 
 const CODES_BY_RELEVANCE: readonly ErrorCode[] = ['Unauthenticated', 'NoLeader', 'NotTrusted'];
 
@@ -194,9 +196,10 @@ export class Failover {
       if (connection !== winner) connection.close();
       return winner;
     };
-    const isLeaderless = ({ address }: Endpoint): boolean =>
-      !this.#closeController.signal.aborted && this.#failures.get(address)?.code === 'NoLeader';
-    return dialInTurn(endpoints.inDialOrder(), dial, clock, isLeaderless).catch(() => null);
+    const shouldRedial = ({ address }: Endpoint, sinceFailureMs: number): boolean =>
+      !this.#closeController.signal.aborted &&
+      (sinceFailureMs >= REDIAL_MS || this.#failures.get(address)?.code === 'NoLeader');
+    return dialInTurn(endpoints.inDialOrder(), dial, clock, shouldRedial).catch(() => null);
   }
 
   async #dial(endpoint: Endpoint): Promise<MemberConnection> {

@@ -20,7 +20,7 @@ import {
 } from '@polder/core';
 import { type Clock } from '../../base/clock.ts';
 import type { PeriodicChecks } from '../../base/periodic-checks.ts';
-import { sleep } from '../../base/waiting.ts';
+import { raceDeadline, sleep } from '../../base/waiting.ts';
 import { HANDSHAKE_TIMEOUT_MS } from '../../transport/connection.ts';
 import type { Hello } from '../../transport/handshake.ts';
 import type { TransportLogger } from '../../transport/logger.ts';
@@ -286,8 +286,11 @@ export class MembershipService {
   }
 
   async #add({ host, port, keepsPlaceFor: reservedRole }: AddRequest, signal: AbortSignal): Promise<number> {
-    const timeoutMs = reservedRole === undefined ? HANDSHAKE_TIMEOUT_MS : OPTIONAL_PROBE_TIMEOUT_MS;
-    const hello = await this.#options.transport.probe({ host, port }, timeoutMs).catch((error: unknown) => {
+    const probe =
+      reservedRole === undefined
+        ? this.#options.transport.probe({ host, port }, HANDSHAKE_TIMEOUT_MS)
+        : this.#probeBriefly({ host, port });
+    const hello = await probe.catch((error: unknown) => {
       if (!(error instanceof PolderError && error.code === 'NotReachable')) throw error;
       if (reservedRole !== undefined) return null;
       const remedy = `If it is not running yet, start it with --join and the number ${this.#configuration().nextMember}.`;
@@ -393,10 +396,17 @@ export class MembershipService {
 
   /** Returns the self-reported details of member `id`, or null if that member is not running at this address. */
   async #probeAddress(id: number, host: string, port: number): Promise<MemberContext | null> {
-    const { member, clusterMembers, transport } = this.#options;
+    const { member, clusterMembers } = this.#options;
     if (id === member) return clusterMembers.findInOptions(id) ?? null;
-    const hello = await transport.probe({ host, port }, OPTIONAL_PROBE_TIMEOUT_MS).catch(() => null);
+    const hello = await this.#probeBriefly({ host, port }).catch(() => null);
     return hello?.member === id ? hello.about : null;
+  }
+
+  /** Resolves with null if the time is up, even during the name lookup. */
+  #probeBriefly(address: Address): Promise<Hello | null> {
+    const { clock, transport } = this.#options;
+    const timeoutMs = OPTIONAL_PROBE_TIMEOUT_MS;
+    return raceDeadline<Hello | null>(clock, { timeoutMs }, transport.probe(address, timeoutMs), () => null);
   }
 
   async #change(changes: readonly MembershipChange[], signal: AbortSignal): Promise<void> {

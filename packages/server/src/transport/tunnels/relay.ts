@@ -1,8 +1,8 @@
 /** Opens byte streams through other members, and relays theirs (README.md, step 2). */
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { HANDSHAKE_TIMEOUT_MS } from '../connection.ts';
 import type { Peer } from '../peer.ts';
-import type { PeerSockets } from '../peer-sockets.ts';
+import { type PeerSockets, PLAIN_TCP } from '../peer-sockets.ts';
 import { decodeTunnelRequest, encodeTunnelRequest } from './wire.ts';
 
 /** The hub of nine members that reach nobody else relays 56 streams. */
@@ -38,11 +38,11 @@ export class Relay {
    */
   open([next = 0, ...rest]: readonly number[], onReady: (stream: Socket) => void): Socket | null {
     const { cluster, member, sockets, findConfiguredPeer } = this.#options;
-    const address = findConfiguredPeer(next)?.directAddress;
+    const { directAddress: address, directIp: ip } = findConfiguredPeer(next) ?? {};
     if (address === undefined) return null;
     // The last hop is plain TCP, because it carries the TLS session of the tunnel's two ends.
     const isLastHop = rest.length === 0;
-    const socket = isLastHop ? connect({ host: address.host, port: address.port }) : sockets.connect(address);
+    const socket = (isLastHop ? PLAIN_TCP : sockets).connect({ ...address, ip });
     this.#outbound.set(socket, next);
     socket.once('close', () => this.#outbound.delete(socket));
     socket.setNoDelay(true).on('error', () => {});

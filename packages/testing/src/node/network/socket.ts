@@ -147,18 +147,20 @@ export class Socket extends Duplex {
         .map((address) => ({ address, port }));
       if (this.connecting) this.#tryAddresses(targets, options, []);
     };
-    if (options.lookup !== undefined && isIP(host) === 0) {
-      return options.lookup(host, { family: options.family, all: true }, (error, found) =>
-        onResolved(error ?? null, typeof found === 'string' ? [found] : (found ?? []).map(({ address }) => address)),
-      );
-    }
     // Node tries both addresses of `localhost`.
-    const localAddresses = ['127.0.0.1', '::1', ...(isClient ? [network.address] : [])];
-    const listeningAddress =
-      host === 'localhost' &&
-      !options.family &&
-      localAddresses.find((address) => network.isListening({ address, port }));
-    const addresses = listeningAddress ? [listeningAddress] : network.lookup(host, options.family);
+    const preferListening = (addresses: readonly string[]): readonly string[] => {
+      if (host !== 'localhost' || options.family || !addresses.includes('127.0.0.1')) return addresses;
+      const localAddresses = ['127.0.0.1', '::1', ...(isClient ? [network.address] : [])];
+      const listeningAddress = localAddresses.find((address) => network.isListening({ address, port }));
+      return listeningAddress === undefined ? addresses : [listeningAddress];
+    };
+    if (options.lookup !== undefined && isIP(host) === 0) {
+      return options.lookup(host, { family: options.family, all: true }, (error, found) => {
+        const addresses = typeof found === 'string' ? [found] : (found ?? []).map(({ address }) => address);
+        onResolved(error ?? null, preferListening(addresses));
+      });
+    }
+    const addresses = preferListening(network.lookup(host, options.family));
     onResolved(addresses.length === 0 ? lookupError(host) : null, addresses);
   }
 
@@ -179,6 +181,9 @@ export class Socket extends Duplex {
       this.#connection?.close();
       this.#tryAddresses(otherTargets, options, [...errors, error]);
     };
+    process.nextTick(() => {
+      if (this.connecting) this.emit('connectionAttempt', target.address, target.port, isIP(target.address));
+    });
     try {
       this.#useConnection(this.#context.network.connect(target, options.localPort), tryNext);
       if (otherTargets.length > 0)
