@@ -12,6 +12,10 @@ import { deserializeError } from '../sql/errors.ts';
 import type { Job, JobResult, JobType } from './jobs.ts';
 import type { JobMessage } from './main.ts';
 
+/** One argument in `NODE_OPTIONS`. Double quotes protect spaces, and inside them a backslash escapes. */
+const ARGUMENT = /(?:[^ "]|"(?:\\.|[^"\\])*")+/g;
+const PARENT_ONLY_OPTION = /^(-r|--(require|import|(experimental[-_])?loader|inspect[\w-]*))([= ]|$)/;
+
 export interface JobOptions {
   readonly signal?: AbortSignal | undefined;
   /** The timeout, including the time that the job waits in the queue. */
@@ -93,6 +97,7 @@ export class Subprocess {
     const main = fileURLToPath(new URL(`./main${extname(import.meta.url)}`, import.meta.url));
     const child = fork(main, [String(process.pid)], {
       execArgv: ['--disable-warning=ExperimentalWarning'],
+      env: { ...process.env, NODE_OPTIONS: filterNodeOptions(process.env['NODE_OPTIONS'] ?? '') },
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     });
@@ -141,6 +146,21 @@ export class Subprocess {
     this.#kill();
     await this.#allChildrenExited;
   }
+}
+
+/**
+ * Removes preloaded modules and the inspector from `NODE_OPTIONS`, because they may open a port that the parent holds.
+ * Yarn's Plug'n'Play hooks stay, because the child cannot find its modules without them.
+ */
+export function filterNodeOptions(nodeOptions: string): string {
+  const options: string[] = [];
+  for (const argument of nodeOptions.match(ARGUMENT) ?? []) {
+    const isValue = options.length > 0 && !/^"?-/.test(argument);
+    options.push(isValue ? `${options.pop()} ${argument}` : argument);
+  }
+  return options
+    .filter((option) => option.includes('.pnp.') || !PARENT_ONLY_OPTION.test(option.replaceAll('"', '')))
+    .join(' ');
 }
 
 function subprocessError(problem: string, cause?: unknown): OperationError {
