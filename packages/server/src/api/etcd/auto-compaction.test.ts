@@ -1,5 +1,16 @@
-import { describe, expect, it } from 'vitest';
-import { type AutoCompactionOptions, createSchedule, type Schedule } from './auto-compaction.ts';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
+import type { Store } from '../../store/store.ts';
+import {
+  type AutoCompactionOptions,
+  type CompactionHost,
+  createSchedule,
+  type Schedule,
+  startAutoCompaction,
+} from './auto-compaction.ts';
 
 const MINUTE_MS = 60_000;
 
@@ -60,5 +71,94 @@ describe('automatic compaction', () => {
     expect(() => scheduleFor({ autoCompactionMode: 'revision', autoCompactionRetention: '30m' })).toThrow(
       /number of revisions/,
     );
+  });
+});
+
+describe('automatic compaction across restarts', () => {
+  const HOURLY = { autoCompactionRetention: '1h' };
+  const YEAR_MS = 365 * 24 * 60 * MINUTE_MS;
+  let dataDirectory: string;
+  let clusterId: bigint;
+  /** The minutes of history that each compaction has kept. The store gets one write per minute. */
+  let keptMinutes: number[];
+
+  beforeEach(() => {
+    vi.useFakeTimers();
+    dataDirectory = temporaryDirectory();
+    clusterId = 1n;
+    keptMinutes = [];
+  });
+  afterEach(() => void vi.useRealTimers());
+
+  /** Starts a member that leads after a second, and closes it after `minutes`. */
+  async function runMember(minutes: number, options: AutoCompactionOptions = HOURLY): Promise<void> {
+    const electedMs = performance.now() + 1_000;
+    const status = () => ({
+      clusterId,
+      revision: 1 + Math.floor(performance.now() / MINUTE_MS),
+      ...(performance.now() >= electedMs && { role: 'leader', catchUp: 'done' }),
+    });
+    const propose = async ({ revision }: { revision: number }) => {
+      keptMinutes.push(status().revision - revision);
+      return { result: { type: 'compact' } };
+    };
+    const closeHooks: (() => Promise<void>)[] = [];
+    const host = {
+      options: { dataDirectory, clock: SYSTEM_CLOCK, logger: { info: vi.fn(), warn: vi.fn() } },
+      checks: { every: () => vi.fn() },
+      onClose: (hook: () => Promise<void>) => closeHooks.push(hook),
+    };
+    startAutoCompaction(host as unknown as CompactionHost, { status, propose } as unknown as Store, options);
+    await vi.advanceTimersByTimeAsync(minutes * MINUTE_MS);
+    for (const hook of closeHooks) await hook();
+  }
+
+  describe.each([HOURLY, { autoCompactionMode: 'revision', autoCompactionRetention: 60 } as const])(
+    'with %j',
+    (options) => {
+      it.each([
+        [2, 0],
+        [2, 10],
+        [25, 1],
+      ])('compacts in a member that is up for %i minutes and down for %i', async (upMinutes, downMinutes) => {
+        for (let start = 0; start < 40; start++) {
+          await runMember(upMinutes, options);
+          vi.advanceTimersByTime(downMinutes * MINUTE_MS);
+        }
+        expect(keptMinutes).not.toEqual([]);
+        expect(Math.min(...keptMinutes)).toBeGreaterThanOrEqual(60);
+      });
+    },
+  );
+
+  it.each([YEAR_MS, -YEAR_MS])('keeps the retention when the clock jumps by %i ms', async (jumpMs) => {
+    await runMember(30);
+    vi.setSystemTime(Date.now() + jumpMs);
+    for (let start = 0; start < 20; start++) await runMember(2);
+    expect(keptMinutes[0]).toBeGreaterThanOrEqual(60);
+  });
+
+  it.each(['5m', '1h'])('keeps a retention that was raised from %s', async (autoCompactionRetention) => {
+    await runMember(100, { autoCompactionRetention });
+    keptMinutes = [];
+    await runMember(130, { autoCompactionRetention: '2h' });
+    expect(keptMinutes[0]).toBeGreaterThanOrEqual(120);
+  });
+
+  it.each<[string, (path: string) => unknown]>([
+    ['missing', (path) => rmSync(path)],
+    ['damaged', (path) => writeFileSync(path, readFileSync(path, 'utf8').replace('[1,', '[41,'))],
+    ['from another cluster', () => clusterId++],
+  ])('starts afresh if the stored progress is %s', async (_, spoil) => {
+    await runMember(50);
+    spoil(join(dataDirectory, 'auto-compaction'));
+    await runMember(61);
+    expect(keptMinutes).toEqual([60]);
+  });
+
+  it('compacts although it cannot store its progress', async () => {
+    dataDirectory = join(dataDirectory, 'missing');
+    await runMember(61);
+    expect(keptMinutes).toEqual([60]);
   });
 });

@@ -3,6 +3,7 @@ import { PolderError } from '@polder/core';
 import { parseDuration } from '@polder/resilience/duration';
 import type { Host } from '../../host/host.ts';
 import type { Store } from '../../store/store.ts';
+import { readProgress, writeProgress } from './compaction-progress.ts';
 import { HISTORY_CHECK_INTERVAL_MS, HistoryWarning } from './history-warning.ts';
 
 export interface AutoCompactionOptions {
@@ -19,6 +20,7 @@ const HOUR_MS = 3_600_000;
 const REVISION_CHECK_MS = 5 * 60_000;
 /** The schedule is checked this many times per `min(retention period, 1 hour)`. */
 const CHECKS_PER_PERIOD = 10;
+const CATCH_UP_POLL_MS = 250;
 const COMPACT_TIMEOUT_MS = 60_000;
 
 /**
@@ -27,6 +29,10 @@ const COMPACT_TIMEOUT_MS = 60_000;
  */
 export interface Schedule {
   readonly checkIntervalMs: number;
+  /** The store's revision at each recent check, oldest first. */
+  readonly revisions: readonly number[];
+  /** Continues with the `revisions` from before a restart. */
+  resume?(revisions: readonly number[]): void;
   /** Returns the revision to compact, or null. Must be called once per `checkIntervalMs`. */
   nextTargetRevision(nowMs: number, revision: number): number | null;
   onCompacted(nowMs: number, revision: number): void;
@@ -57,6 +63,7 @@ export function createSchedule(options: AutoCompactionOptions, nowMs: number, re
 
 class RevisionSchedule implements Schedule {
   readonly checkIntervalMs = REVISION_CHECK_MS;
+  readonly revisions = [];
   readonly #retention: number;
   #lastCompactedRevision = 0;
 
@@ -77,8 +84,9 @@ class RevisionSchedule implements Schedule {
 class PeriodicSchedule implements Schedule {
   readonly checkIntervalMs: number;
   readonly #periodMs: number;
-  /** The store's revision at each recent check, oldest first. */
-  readonly #revisions: number[];
+  readonly #windowSize: number;
+  revisions: number[];
+  #isResumed = false;
   #compactionDelayMs: number;
   #lastCompactedRevision = 0;
   #lastCompactedMs: number;
@@ -88,13 +96,22 @@ class PeriodicSchedule implements Schedule {
     this.#periodMs = periodMs;
     this.#compactionDelayMs = periodMs;
     this.#lastCompactedMs = nowMs;
-    this.#revisions = [revision];
+    this.#windowSize = Math.ceil(periodMs / this.checkIntervalMs) + 1;
+    this.revisions = [revision];
+  }
+
+  resume(revisions: readonly number[]): void {
+    this.revisions = revisions.slice(-this.#windowSize);
+    this.#isResumed = true;
+    this.#compactionDelayMs = 0;
   }
 
   nextTargetRevision(nowMs: number, revision: number): number | null {
-    const [oldest = 0] = this.#revisions;
-    this.#revisions.push(revision);
-    if (this.#revisions.length > Math.floor(this.#periodMs / this.checkIntervalMs) + 1) this.#revisions.shift();
+    const [oldest = 0] = this.revisions;
+    this.revisions.push(revision);
+    if (this.revisions.length > this.#windowSize) this.revisions.shift();
+    // After a restart, only a full window proves that the oldest revision is older than the retention.
+    else if (this.#isResumed) return null;
     return nowMs - this.#lastCompactedMs >= this.#compactionDelayMs && oldest !== this.#lastCompactedRevision
       ? oldest
       : null;
@@ -117,23 +134,56 @@ export function checkAutoCompaction(options: AutoCompactionOptions): void {
  * closes. Only the leader compacts.
  */
 export function startAutoCompaction(host: CompactionHost, store: Store, options: AutoCompactionOptions): void {
-  const schedule = createSchedule(options, performance.now(), store.status().revision);
+  const schedule = createSchedule(options, host.options.clock.nowMs(), store.status().revision);
   startHistorySizeMonitor(host, store, schedule !== null);
-  if (schedule === null) return;
+  if (schedule !== null) runSchedule(host, store, schedule);
+}
+
+function runSchedule(host: CompactionHost, store: Store, schedule: Schedule): void {
+  const { clock, logger, dataDirectory = null } = host.options;
+  const { checkIntervalMs } = schedule;
+  const clusterId = String(store.status().clusterId);
   const closeController = new AbortController();
-  const timer = setInterval(() => {
-    const { role, revision, isRepairing } = store.status();
-    // While a damaged store is being repaired, its revision is reset. Recording that revision would delay compaction by
-    // a whole period.
-    if (isRepairing) return;
-    const targetRevision = schedule.nextTargetRevision(performance.now(), revision);
+  let pendingSave = Promise.resolve();
+  let saveCount = 0;
+
+  const save = (lastCheckWallMs: number): void => {
+    if (dataDirectory === null) return;
+    const saveNumber = ++saveCount;
+    const progress = { clusterId, checkIntervalMs, lastCheckWallMs, revisions: schedule.revisions };
+    // If saves queue up behind a slow disk, only the newest is written.
+    pendingSave = pendingSave
+      .then(() => (saveNumber === saveCount ? writeProgress(dataDirectory, progress) : undefined))
+      .catch((error: unknown) =>
+        logger.warn({ err: error }, 'cannot store the progress of automatic compaction; will retry'),
+      );
+  };
+
+  const check = (): void => {
+    const { role, revision, isRepairing, catchUp } = store.status();
+    // After a start or during a repair, the revision is stale and the member cannot compact, so the check would be lost.
+    const isReady = catchUp === 'done' && !isRepairing;
+    cancelTimer = clock.after(isReady ? checkIntervalMs : CATCH_UP_POLL_MS, check, 'background');
+    if (!isReady) return;
+    const targetRevision = schedule.nextTargetRevision(clock.nowMs(), revision);
+    save(clock.wallMs());
     if (targetRevision !== null && role === 'leader')
       void compact(host, store, schedule, targetRevision, closeController.signal);
-  }, schedule.checkIntervalMs);
-  timer.unref();
+  };
+
+  const progress = dataDirectory === null ? null : readProgress(dataDirectory);
+  let elapsedMs = 0;
+  if (progress?.clusterId === clusterId && progress.checkIntervalMs === checkIntervalMs) {
+    schedule.resume?.(progress.revisions);
+    // Downtime cannot be told from a jump of the clock, so it counts as one interval at most.
+    elapsedMs = Math.min(Math.max(0, clock.wallMs() - progress.lastCheckWallMs), checkIntervalMs);
+  }
+  save(clock.wallMs() - elapsedMs);
+  let cancelTimer = clock.after(checkIntervalMs - elapsedMs, check, 'background');
   host.onClose(async () => {
-    clearInterval(timer);
+    cancelTimer();
     closeController.abort();
+    await pendingSave;
   });
 }
 
@@ -153,7 +203,7 @@ function startHistorySizeMonitor(host: CompactionHost, store: Store, hasRetentio
 
 /** Compacts once. A failed attempt is retried at the next check. */
 async function compact(
-  { options: { logger } }: CompactionHost,
+  { options: { logger, clock } }: CompactionHost,
   store: Store,
   schedule: Schedule,
   revision: number,
@@ -163,7 +213,7 @@ async function compact(
     const signal = AbortSignal.any([closeSignal, AbortSignal.timeout(COMPACT_TIMEOUT_MS)]);
     const { result } = await store.propose({ type: 'compact', revision }, { signal });
     if (result.type === 'error' && result.code !== 'compacted') return;
-    schedule.onCompacted(performance.now(), revision);
+    schedule.onCompacted(clock.nowMs(), revision);
     logger.info({ revision }, 'compacted the history automatically');
   } catch (error) {
     if (!closeSignal.aborted) logger.warn({ err: error, revision }, 'cannot compact the history; will retry');

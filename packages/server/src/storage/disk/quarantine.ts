@@ -17,7 +17,7 @@ import { syncDirectory } from './sync-directory.ts';
 const UNFINISHED_FOLDER = 'replaced.part';
 const FINISHED_FOLDER_PATTERN = /^replaced-(\d{1,15})$/;
 /** Matches the state files other than the log. Unrelated files, such as an operator's certificates, are not moved. */
-const STATE_FILE = /^(store-|snapshot[-.]|registers$|alarms\.json$|page-check$|damaged-)/;
+const STATE_FILE = /^(store-|snapshot[-.]|registers$|alarms\.json$|auto-compaction$|page-check$|damaged-)/;
 
 export async function isQuarantineUnfinished(directory: string, fileSystem: FileSystem): Promise<boolean> {
   return (await fileSystem.readdir(directory).catch((): string[] => [])).includes(UNFINISHED_FOLDER);
