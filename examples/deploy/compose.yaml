@@ -2,7 +2,7 @@
 # They share the machine's fate. For production put each on a host of its own.
 x-member: &member # Without `image`, each service gets its own tag for the same cached layers, and Compose pulls nothing from a registry.
   build: { context: ../.., dockerfile: examples/deploy/Dockerfile }
-  restart: on-failure
+  restart: unless-stopped
   stop_grace_period: 15s
   healthcheck:
     test: [CMD, node, -e, "fetch('http://127.0.0.1:2381/livez').then(({ ok }) => process.exit(ok ? 0 : 1))"]

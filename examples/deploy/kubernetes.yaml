@@ -40,7 +40,8 @@ spec:
   selector: { matchLabels: { app: polder } }
   template:
     metadata:
-      labels: { app: polder }
+      # The alert rules select job="polder". The usual scrape configuration copies pod labels to the metrics.
+      labels: { app: polder, job: polder }
       annotations: { prometheus.io/scrape: "true", prometheus.io/port: "2381" }
     spec:
       terminationGracePeriodSeconds: 15
@@ -56,6 +57,8 @@ spec:
         - name: polder
           image: polder:0.6.0
           imagePullPolicy: IfNotPresent
+          # Pods without requests are starved and evicted first.
+          resources: { requests: { cpu: 500m, memory: 2Gi } }
           env:
             - { name: POLDER_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POLDER_CLUSTER, value: prod }

@@ -133,6 +133,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of the client connections or watches that it allows"
+      - alert: PolderCertificateExpires
+        expr: polder_certificate_expires_seconds{job="polder"} - time() < 21 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "the certificate of {{ $labels.instance }} for {{ $labels.port }} expires in {{ $value | humanizeDuration }}"
       - alert: PolderFilesRunOut
         expr: process_open_fds{job="polder"} / process_max_fds{job="polder"} > 0.8
         for: 10m

@@ -8,6 +8,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { readRepoFile, root } from '@polder/test-support/tree';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { parseAllDocuments } from 'yaml';
 
 const METRIC_NAME = /\b(?:etcd|polder|grpc|process|os|nodejs)_[a-z_]+[a-z]\b/g;
 
@@ -72,5 +73,29 @@ describe('the alert rules', () => {
     const usedMetrics = new Set([...rules.matchAll(METRIC_NAME)].map(([name]) => name.replace(/_bucket$/, '')));
     expect(usedMetrics.size).toBeGreaterThan(8);
     expect([...usedMetrics].filter((name) => !servedMetrics.has(name))).toEqual([]);
+  });
+});
+
+describe('the deployment files', () => {
+  const rules = readRepoFile('examples/operations/alerts.yml');
+  const pod = parseAllDocuments(readRepoFile('examples/deploy/kubernetes.yaml'))
+    .map((document) => document.toJS())
+    .find(({ kind }) => kind === 'StatefulSet').spec.template;
+
+  test('warn before a certificate expires', () => {
+    expect(rules).toMatch(/polder_certificate_expires_seconds\S* - time\(\) </);
+  });
+
+  test('label the pods with the job that the alerts select', () => {
+    expect(new Set(rules.match(/(?<=job=")[^"]+/g))).toEqual(new Set([pod.metadata.labels.job]));
+  });
+
+  test('request processor time and memory', () => {
+    expect(Object.keys(pod.spec.containers[0].resources.requests)).toEqual(['cpu', 'memory']);
+  });
+
+  test('restart members after a reboot, and after any number of failures', () => {
+    expect(readRepoFile('examples/deploy/compose.yaml')).toContain('restart: unless-stopped');
+    expect(readRepoFile('docs/operations/deployment.md')).toContain('\nStartLimitIntervalSec=0\n');
   });
 });
