@@ -157,6 +157,28 @@ test('a member that is catching up serves registers once its leader reports that
   );
 });
 
+test.each([
+  ['that is not yet in its configuration', []],
+  ['that is a learner', [{ id: 1, votes: false }]],
+])('a joining member %s answers etcd’s Status only once it has caught up', async (_, members) => {
+  const joinerCatchUp = { ...catchUp, waitAtStartup: async () => undefined };
+  const startGuard = new StartGuard({
+    options: { self: { id: 1 } },
+    machine: { auth: { enabled: false, revision: 1 } },
+    status: () => ({ leader: 2, role: 'follower', configuration: { members } }),
+    requests: { waitUntil: async () => undefined },
+    internalEvents: { on: () => undefined },
+    catchUp: joinerCatchUp,
+    links: { openChannel: () => ({ send: () => undefined }) },
+  } as unknown as GuardedHost);
+  const requestStatus = () => startGuard.waitUntilReady('/etcdserverpb.Maintenance/Status');
+  await startGuard.waitUntilReady('/polder/status');
+  await expect(expireTimeoutsAndAwait(requestStatus())).rejects.toThrow('no leader');
+  const blockedRequest = requestStatus();
+  joinerCatchUp.isDone = true;
+  await blockedRequest;
+});
+
 test('injected link faults can be cleared on a member that hears its leader but cannot reply', async () => {
   const configuration = { members: [{ id: 1, votes: true }] };
   const startGuard = new StartGuard({

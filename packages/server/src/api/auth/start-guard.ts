@@ -37,12 +37,14 @@ const AUTH_OFF_TTL_MS = 500;
 const [AUTH_STATE_QUERY, AUTH_OFF_REPLY] = [utf8('?'), utf8('off')];
 
 /**
- * Paths that the guard never rejects. They either report the member's status, or consult a quorum anyway (login).
+ * Paths that the guard never rejects, except for etcd's status at a joining member. They either report the member's
+ * status, or consult a quorum anyway (login).
  */
 const ALWAYS_OPEN_PATHS =
   /^\/(health$|(livez|readyz)(\/\w+)?$|metrics$|version$|grpc\.(health|reflection)\.|etcdserverpb\.(Maintenance\/Status|Auth\/Authenticate)$|polder\/(registers\/)?status$|polder\.registers\.v1\.Registers\/Status$)/;
 /** The always-open paths whose responses depend on the replicated state. */
 const STATUS_PATHS = /^\/(etcdserverpb\.Maintenance\/Status|polder\/status)$/;
+const ETCD_STATUS_PATH = '/etcdserverpb.Maintenance/Status';
 /** This message tells clients that nothing was executed, so they fail over to the next member. */
 const NO_LEADER_MESSAGE = 'etcdserver: no leader';
 /** Paths of the register API. A partitioned member serves them, using its auth cache for authorization. */
@@ -124,6 +126,9 @@ export class StartGuard {
    */
   waitUntilReady(path: string): Promise<void> | null {
     if (this.isCaughtUp || this.#canServe(path)) return null;
+    // A joining member's store is empty or partly filled, so clients would see the cluster's revision fall.
+    if (path === ETCD_STATUS_PATH && !mayVote(this.#host.status().configuration, this.#host.options.self.id))
+      return this.#pollUntilReady(path);
     if (isAlwaysOpen(path)) return STATUS_PATHS.test(path) ? this.#host.catchUp.waitAtStartup(STATUS_WAIT_MS) : null;
     return this.#pollUntilReady(path);
   }
