@@ -3,7 +3,7 @@
  * or from this process. Requests are validated, authorized and checked against the quota before they reach the state
  * machine.
  */
-import { assert, type SnapshotEncoder } from '@polder/core';
+import { assert, findConfiguredMember, isCatchingUp, type SnapshotEncoder } from '@polder/core';
 import {
   type AuthCommand,
   type Caller,
@@ -26,6 +26,7 @@ import type { Host } from '../host/host.ts';
 import { hashTo64Bits, type StoreMember } from '../host/membership/cluster-members.ts';
 import { explainWaiting } from '../host/not-serving.ts';
 import type { SpaceMonitor } from '../storage/space-monitor.ts';
+import { hasVoterMark } from '../transport/member-context.ts';
 import { checkNotCorrupt } from './integrity/alarms.ts';
 import { defragmentStore } from './integrity/defragment.ts';
 import { checkRequest, KvError } from './kv-errors.ts';
@@ -299,6 +300,7 @@ export class MemberStore implements Store {
     const { joint, nextMember } = configuration;
     const { machine, leaderChanges, isQuorumUnreachable } = host;
     const noSpaceReason = space.fullReason;
+    const self = findConfiguredMember(configuration, host.options.self.id);
     return {
       clusterId: this.#clusterId,
       member: host.options.self.id,
@@ -310,6 +312,7 @@ export class MemberStore implements Store {
       isCutOff: isQuorumUnreachable,
       isDiskStalled,
       isRepairing,
+      isAwaitingPromotion: self?.votes === false && (hasVoterMark(self.context) || isCatchingUp(self)),
       isDiskFull: host.diskShortage?.type === 'noSpace',
       whyWaiting: leader === 0 ? explainWaiting(host) : null,
       whySlow: host.delays.whySlow,

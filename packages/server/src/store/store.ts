@@ -59,6 +59,8 @@ export interface StoreStatus {
   readonly isDiskFull: boolean;
   /** Whether this member is replacing its corrupt store. The other values then describe an empty store. */
   readonly isRepairing: boolean;
+  /** Whether this member is a learner that the leader will promote. False for a member that was added as a learner. */
+  readonly isAwaitingPromotion: boolean;
   /** What the member waits for: its admission, the restore of its peers, or descriptors or memory. Otherwise null. */
   readonly whyWaiting: string | null;
   /** Whether the end of this member's log was damaged, and it has not caught up with a leader since. */

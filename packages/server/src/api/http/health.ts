@@ -64,6 +64,7 @@ const PROBES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
     serializable_read: checkServing,
     linearizable_read: checkLinearizableRead,
     data_corruption: checkCorruption,
+    non_learner: checkPromotion,
     disk: checkDiskStall,
   },
 };
@@ -119,6 +120,11 @@ function describeMinorProblems(context: HealthContext): string {
 async function checkCorruption({ store }: HealthContext): Promise<string | null> {
   const { reason } = store.alarms.corruption;
   return reason === null ? null : `ALARM CORRUPT: ${reason}`;
+}
+
+/** Keeps a disruption budget from counting a future voter. Unlike in etcd, a permanent learner passes, because it serves clients. */
+async function checkPromotion({ store }: HealthContext): Promise<string | null> {
+  return store.status().isAwaitingPromotion ? 'this member is a learner that awaits its promotion' : null;
 }
 
 function checkNoSpaceAlarm({ store }: HealthContext): string | null {

@@ -16,13 +16,15 @@ import {
   RangeResponse,
 } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
-import { utf8 } from '@polder/core';
+import { utf8, withReplacementStage } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, STABLE_TIMING, startTrackedMember, waitForStop } from '@polder/test-support/in-process-cluster';
 import { freePort } from '@polder/test-support/ports';
 import { retryOnUnknownOutcome } from '@polder/test-support/waiting';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { type Member } from '../../embed/member/member.ts';
+import { withVoterMark } from '../../transport/member-context.ts';
+import { Host } from '../host.ts';
 import type { MemberWithId } from './cluster-members.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './request.ts';
 
@@ -176,6 +178,28 @@ describe('a cluster that grows and shrinks', () => {
     ]);
   });
 
+  it('reports a learner as ready unless it awaits its promotion', async () => {
+    const { member: one } = await bootstrap();
+    const { self, member: two } = await startJoiner(2);
+    await add(one, self, true);
+    const probe = async () => (await fetch(`${getClientUrl(two)}/readyz`)).text();
+    await expect.poll(probe).toBe('ok\n');
+    const realStatus = Reflect.get(Host.prototype, 'status');
+    for (const mark of [
+      (context: Uint8Array) => withVoterMark(context, true),
+      (context: Uint8Array) => withReplacementStage(context, 'catchingUp'),
+    ]) {
+      // Only the learner sees the mark, because the leader would promote it at once.
+      using _status = vi.spyOn(Host.prototype, 'status').mockImplementation(function (this: typeof Host.prototype) {
+        const status = realStatus.call(this);
+        if (this.options.self.id !== self.id) return status;
+        const members = status.configuration.members.map((each) => ({ ...each, context: mark(each.context) }));
+        return { ...status, configuration: { ...status.configuration, members } };
+      });
+      expect(await probe()).toContain('[-]non_learner failed');
+    }
+  });
+
   it('accepts changes at any member, including removal of the leader, which stops with Removed', async () => {
     const { member: one } = await bootstrap();
     const [two, three] = [await startJoiner(2), await startJoiner(3)];
@@ -246,6 +270,7 @@ describe('a cluster that grows and shrinks', () => {
     const findSlotMember = async () => (await listMembers(one)).find(({ ID }) => ID === slot?.ID);
     await expect.poll(findSlotMember).toMatchObject({ name: 'm2', isLearner: false });
     expect(await get(two, 'meanwhile')).toBe('1');
+    expect((await fetch(`${getClientUrl(two)}/readyz/non_learner`)).status).toBe(200);
 
     await two.close();
     await rm(join(directory, 'm2-2'), { recursive: true });
