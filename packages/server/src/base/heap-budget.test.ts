@@ -1,7 +1,11 @@
 import { expect, it } from 'vitest';
 import { HeapBudget, usableBytes } from './heap-budget.ts';
 
-const heapStats = (used_heap_size: number) => ({ used_heap_size, heap_size_limit: 4_345e6 });
+const heapStats = (used_heap_size: number, external_memory = 0) => ({
+  used_heap_size,
+  external_memory,
+  heap_size_limit: 4_345e6,
+});
 
 it('commands are rejected while the state nearly fills the heap', () => {
   let heap = heapStats(100e6);
@@ -20,6 +24,17 @@ it('commands are accepted if the heap was mostly filled before startup, by data 
   const budget = new HeapBudget(() => heap);
   heap = heapStats(3_600e6);
   budget.onMajorGc();
+  budget.check();
+});
+
+it('commands are rejected while buffers that were allocated since startup nearly fill the memory', () => {
+  let heap = heapStats(20e6, 100e6);
+  const budget = new HeapBudget(() => heap, 1_000e6);
+  heap = heapStats(120e6, 650e6);
+  budget.check();
+  budget.onMajorGc();
+  expect(() => budget.check()).toThrow(/954 MiB of memory/);
+  heap = heapStats(120e6, 550e6);
   budget.check();
 });
 

@@ -2,6 +2,7 @@
  * Rejects commands before the state machine exhausts the heap. Otherwise all members would run out of memory, and would
  * do so again soon after each restart.
  */
+import { totalmem } from 'node:os';
 import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics } from 'node:v8';
 import { OperationError } from './errors.ts';
@@ -24,6 +25,12 @@ const MAX_HEAP_FRACTION = 0.8;
  */
 const MIN_GROWTH_FRACTION = 0.5;
 
+/**
+ * How much of the memory limit the heap and the buffers together may gain after startup. The rest is for the program,
+ * garbage and snapshots.
+ */
+const MAX_MEMORY_GROWTH_FRACTION = 0.6;
+
 export type HeapStats = Pick<ReturnType<typeof getHeapStatistics>, 'used_heap_size' | 'heap_size_limit'>;
 
 /** Returns the size limit of the old generation. `flags` are Node's command-line flags. */
@@ -42,14 +49,24 @@ export function usableBytes({ heap_size_limit: limit }: HeapStats, flags: readon
 
 const NODE_FLAGS = [...(process.env['NODE_OPTIONS'] ?? '').split(/\s+/), ...process.execArgv];
 
+/** Returns the memory limit of the container, or else the memory of the machine. */
+export function memoryLimitBytes(): number {
+  // Without a limit, Node reports 0 or 2^64.
+  return Math.min(process.constrainedMemory?.() || Infinity, totalmem());
+}
+
 /** Whether more than this fraction of the usable heap is in use, including garbage. */
 export function isHeapAbove(fraction: number, heap: HeapStats = getHeapStatistics()): boolean {
   return heap.used_heap_size > fraction * usableBytes(heap);
 }
 
+/** `external_memory` counts buffers, which are outside the heap and its limit. */
+type MemoryStats = HeapStats & { readonly external_memory: number };
+
 export class HeapBudget {
-  readonly #readHeapStats: () => HeapStats;
-  readonly #baselineBytes: number;
+  readonly #readHeapStats: () => MemoryStats;
+  readonly #baseline: MemoryStats;
+  readonly #memoryLimitBytes: number;
   readonly #observer = new PerformanceObserver((list) => {
     const kinds = list.getEntries().map((entry) => (entry as { detail?: { kind?: number } }).detail?.kind);
     if (kinds.includes(constants.NODE_PERFORMANCE_GC_MAJOR)) this.onMajorGc();
@@ -58,9 +75,10 @@ export class HeapBudget {
   #wasFullAfterGc = false;
 
   /** Records the current heap usage as the baseline, so create the budget before loading the state. */
-  constructor(readHeapStats: () => HeapStats = getHeapStatistics) {
+  constructor(readHeapStats: () => MemoryStats = getHeapStatistics, limitBytes = memoryLimitBytes()) {
     this.#readHeapStats = readHeapStats;
-    this.#baselineBytes = readHeapStats().used_heap_size;
+    this.#baseline = readHeapStats();
+    this.#memoryLimitBytes = limitBytes;
   }
 
   start(): void {
@@ -80,18 +98,33 @@ export class HeapBudget {
     return this.#wasFullAfterGc && this.#isFullNow();
   }
 
-  /** Throws `NoSpace` if the state has nearly filled the heap. */
+  /** Throws `NoSpace` if the state has nearly filled the heap or the memory. */
   check(): void {
     if (!this.isExhausted) return;
+    if (this.#isMemoryFull(this.#readHeapStats())) {
+      const problem = `More than ${MAX_MEMORY_GROWTH_FRACTION * 100} % of the ${Math.round(this.#memoryLimitBytes / MIB)} MiB of memory is in use`;
+      const remedy = 'Nothing was changed. Give the containers or machines of all members more memory';
+      throw new OperationError('NoSpace', 'notApplied', `${problem}. ${remedy}`);
+    }
     const limit = Math.round(usableBytes(this.#readHeapStats()) / MIB);
     const problem = `More than ${MAX_HEAP_FRACTION * 100} % of the ${limit} MiB heap is in use`;
     const remedy = 'Nothing was changed. Start all members with more memory: node --max-old-space-size=MEGABYTES';
     throw new OperationError('NoSpace', 'notApplied', `${problem}. ${remedy}`);
   }
 
+  #isMemoryFull(stats: MemoryStats): boolean {
+    const heapGrowth = stats.used_heap_size - this.#baseline.used_heap_size;
+    const bufferGrowth = stats.external_memory - this.#baseline.external_memory;
+    // A state that is mostly in the heap is bounded by the heap limit, which the operator may have set close to the memory limit.
+    return (
+      bufferGrowth > heapGrowth / 2 && heapGrowth + bufferGrowth > MAX_MEMORY_GROWTH_FRACTION * this.#memoryLimitBytes
+    );
+  }
+
   #isFullNow(): boolean {
     const heap = this.#readHeapStats();
-    const growth = { ...heap, used_heap_size: heap.used_heap_size - this.#baselineBytes };
+    if (this.#isMemoryFull(heap)) return true;
+    const growth = { ...heap, used_heap_size: heap.used_heap_size - this.#baseline.used_heap_size };
     return isHeapAbove(MAX_HEAP_FRACTION, heap) && isHeapAbove(MIN_GROWTH_FRACTION, growth);
   }
 }

@@ -1,11 +1,19 @@
-/** Decides whether the registers may grow. They stop short of the quota and the heap, so that the key-value store keeps room. */
+/** Decides whether the registers may grow. They stop short of the quota, the heap and the memory limit, so that the key-value store keeps room. */
 import { getHeapStatistics } from 'node:v8';
-import { HeapBudget, usableBytes } from '../base/heap-budget.ts';
+import { HeapBudget, memoryLimitBytes, usableBytes } from '../base/heap-budget.ts';
 
 const QUOTA_FRACTION = 0.9;
 const CLIENT_HEAP_FRACTION = 0.4;
 /** Both sides of a partition may fill their share, so the limit for replicated values is higher. */
 const PEER_HEAP_FRACTION = 0.6;
+/** Large values are outside the heap, so the registers also have a share of the memory limit. */
+const CLIENT_MEMORY_FRACTION = 0.3;
+const PEER_MEMORY_FRACTION = 0.45;
+
+interface Usage {
+  readonly liveBytes: number;
+  readonly heapBytes: number;
+}
 
 /** The member's quota and disk, which both stores share. */
 export interface MemberSpace {
@@ -16,14 +24,14 @@ export interface MemberSpace {
 
 export class Capacity {
   readonly #space: MemberSpace;
-  readonly #heapBytes: () => number;
+  readonly #usage: () => Usage;
+  readonly #memoryLimitBytes = memoryLimitBytes();
   readonly #heapLimitBytes = usableBytes(getHeapStatistics());
   readonly #heapBudget = new HeapBudget();
 
-  /** `heapBytes` returns how much heap the registers fill. */
-  constructor(space: MemberSpace, heapBytes: () => number) {
+  constructor(space: MemberSpace, usage: () => Usage) {
     this.#space = space;
-    this.#heapBytes = heapBytes;
+    this.#usage = usage;
     this.#heapBudget.start();
   }
 
@@ -32,14 +40,26 @@ export class Capacity {
     const { quotaBytes, usedBytes, fullReason } = this.#space;
     if (usedBytes >= QUOTA_FRACTION * quotaBytes)
       return `The data fill ${100 * QUOTA_FRACTION} % of this member's quota of ${quotaBytes} bytes. Delete registers, or raise --quota-bytes.`;
-    if (this.#heapBytes() >= CLIENT_HEAP_FRACTION * this.#heapLimitBytes || this.#heapBudget.isExhausted)
-      return `The registers have used up their share of this member's heap of ${Math.round(this.#heapLimitBytes / 2 ** 20)} MiB. Delete registers, or raise Node's --max-old-space-size.`;
+    if (this.#memoryBytes >= CLIENT_MEMORY_FRACTION * this.#memoryLimitBytes)
+      return `The registers have used up their share of this member's memory of ${Math.round(this.#memoryLimitBytes / 2 ** 20)} MiB. Delete registers, or give its container or machine more memory.`;
+    if (this.#usage().heapBytes >= CLIENT_HEAP_FRACTION * this.#heapLimitBytes || this.#heapBudget.isExhausted)
+      return `The registers have used up their share of this member's heap of ${Math.round(this.#heapLimitBytes / 2 ** 20)} MiB. Delete registers, or give the member more memory and raise Node's --max-old-space-size.`;
     return fullReason && `This member rejects writes: ${fullReason}.`;
   }
 
   /** Whether even the values of peers must be dropped. */
   get isOutOfMemory(): boolean {
-    return this.#heapBytes() >= PEER_HEAP_FRACTION * this.#heapLimitBytes || this.#heapBudget.isExhausted;
+    return (
+      this.#memoryBytes >= PEER_MEMORY_FRACTION * this.#memoryLimitBytes ||
+      this.#usage().heapBytes >= PEER_HEAP_FRACTION * this.#heapLimitBytes ||
+      this.#heapBudget.isExhausted
+    );
+  }
+
+  /** An overestimate, because keys and small values count in both terms. */
+  get #memoryBytes(): number {
+    const { liveBytes, heapBytes } = this.#usage();
+    return liveBytes + heapBytes;
   }
 
   close(): void {
