@@ -52,6 +52,8 @@ interface StreamWatch {
   readonly hasNegativeStart: boolean;
   /** True if no events were sent since the last round of progress notifications. */
   isIdle: boolean;
+  /** Whether the watch began in the past, and gets a progress notification as soon as it has caught up. */
+  isResuming: boolean;
 }
 
 export class WatchStream {
@@ -169,6 +171,8 @@ export class WatchStream {
       wantsProgress: request.progressNotify,
       hasNegativeStart: request.startRevision < 0n,
       isIdle: true,
+      isResuming:
+        request.progressNotify && request.startRevision > 0n && request.startRevision < this.#store.status().revision,
     };
     return entry;
   }
@@ -258,7 +262,10 @@ export class WatchStream {
     const batch = entry.watch.read();
     if (batch.type === 'compacted') return this.#cancelCompacted(entry, batch.from);
     if (batch.events.length > 0) this.#sendEvents(entry, batch);
-    if (batch.more) this.#catchUpQueue.add(entry);
+    if (batch.more) return this.#catchUpQueue.add(entry);
+    // A proxy may reset a quiet stream before each periodic notification. Its client would resume from ever older history.
+    if (entry.isResuming) this.#respond({ watchId: entry.id }, batch.through);
+    entry.isResuming = false;
   }
 
   #cancelCompacted(entry: StreamWatch, compactRevision: number): void {
