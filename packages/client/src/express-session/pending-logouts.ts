@@ -1,5 +1,4 @@
-import { isTransient } from '../registers/call.ts';
-import { ClientError } from '../support/error.ts';
+import { isRetryable } from '../support/recovery.ts';
 import type { SessionCall } from './sessions.ts';
 
 const RETRY_MS = 2_000;
@@ -48,7 +47,7 @@ export class PendingLogouts {
         await call.revoke(await call.load(id));
         if (call.unsafeLogouts.length > 0) return this.#schedule();
       } catch (error) {
-        if (error instanceof ClientError && isTransient(error)) return this.#schedule();
+        if (isRetryable(error, { isLongRunning: true })) return this.#schedule();
         this.#warn(String(error));
       }
       this.#ids.delete(id);

@@ -6,7 +6,8 @@
 import { del } from '../store/operations.ts';
 import type { BasicStore } from '../store/types.ts';
 import { LinkedController } from '../support/linked-controller.ts';
-import { isRetryable, type RecipeContext } from './shared/context.ts';
+import { isRetryable } from '../support/recovery.ts';
+import type { RecipeContext } from './shared/context.ts';
 
 /** Extra wait before a check. It lets leases end by themselves, and is the shortest time between two checks. */
 const CHECK_DELAY_MS = 5_000;

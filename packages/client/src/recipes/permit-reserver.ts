@@ -4,8 +4,9 @@ import type { Change, Entry, Lease } from '../store/types.ts';
 import { Backoff } from '../support/backoff.ts';
 import { Moment } from '../support/clock.ts';
 import { ClientError } from '../support/error.ts';
+import { isRetryable } from '../support/recovery.ts';
 import { observePermits } from './permit-reaper.ts';
-import { isRetryable, type RecipeContext, retryUntilAnswered } from './shared/context.ts';
+import { type RecipeContext, retryUntilAnswered } from './shared/context.ts';
 import { grantLease, revokeInBackground } from './shared/leases.ts';
 import { waitForChange } from './shared/list-and-watch.ts';
 import { isDirectChild } from './shared/waiter.ts';
@@ -120,7 +121,7 @@ export class PermitReserver {
     } catch (error) {
       // The lease may have expired before the permit was written.
       const isLeaseLost = error instanceof ClientError && error.code === 'LeaseLost';
-      if (!isLeaseLost && !isRetryable(error)) throw error;
+      if (!isLeaseLost && !isRetryable(error, this.#context)) throw error;
     } finally {
       // Revoking the lease removes the permit, even if the write's outcome is unknown.
       if (!isAllowed) revokeInBackground(this.#context, lease);

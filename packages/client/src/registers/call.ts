@@ -229,7 +229,9 @@ export class RegisterCall {
 }
 
 function readFailure(cause: unknown): { readonly error: ClientError; readonly tag?: string | undefined } {
-  const { code, isRejected, text } = classifyOrRethrow(cause);
+  const { code: storeCode, remedy, isRejected, text } = classifyOrRethrow(cause);
+  // Each request carries the password, so there is no token that could be stale.
+  const code = remedy === 'newLogin' ? 'Unauthenticated' : storeCode;
   const { details, code: grpcCode } = cause as GrpcError;
   const detail = details.find(({ type }) => type.endsWith('polder.registers.v1.Failure'));
   if (detail !== undefined) {

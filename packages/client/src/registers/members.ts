@@ -6,7 +6,7 @@ import { StatusResponse } from '../generated/polder/registers/v1/registers.ts';
 import type { GrpcClient } from '../grpc/client.ts';
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
 import { waitAtMost } from '../support/deadline.ts';
-import { ClientError, misuseError } from '../support/error.ts';
+import { ClientError } from '../support/error.ts';
 import { SLOW_CALL_MS, SLOW_FACTOR } from '../transport/http2/call-history.ts';
 import { dialInTurn, openConnection } from '../transport/http2/dialer.ts';
 import type { Endpoint } from '../transport/http2/endpoints.ts';
@@ -186,6 +186,7 @@ export class RegisterMembers implements MemberSource {
       },
       onUnhealthy: (unhealthy) => this.leave(unhealthy),
     });
+    this.#options.endpoints.hasConnected = true;
     this.#connections.set(endpoint.address, connection);
     if (closeSignal.aborted) connection.close();
     return connection;
@@ -193,8 +194,11 @@ export class RegisterMembers implements MemberSource {
 }
 
 function toDialError(endpoints: readonly Endpoint[], causes: readonly unknown[]): ClientError {
-  if (causes.some((cause) => cause instanceof GrpcError && cause.code === GrpcCode.unimplemented))
-    return misuseError('This cluster has no registers: only Polder serves them. With etcd, use get and put.');
+  const cause = causes.find((each) => each instanceof GrpcError && each.code === GrpcCode.unimplemented);
+  if (cause !== undefined) {
+    const message = 'This cluster has no registers: only Polder serves them. With etcd, use get and put.';
+    return new ClientError('Misused', 'notApplied', message, { cause });
+  }
   const errors = causes.map(toConnectError);
   const reasons = errors.map(({ message }, i) => `\n${endpoints[i]?.address}: ${message}`).join('');
   const code = errors.find((error) => error.code === 'NotTrusted')?.code ?? 'NoAnswer';

@@ -18,7 +18,8 @@ import { argumentTypeError, ClientError, misuseError } from '../support/error.ts
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
 import { withJsonEntries } from '../support/printing.ts';
-import { type CallPlan, isTransient, RegisterCall, toCallTimeoutMs } from './call.ts';
+import { FailureStreak } from '../support/recovery.ts';
+import { type CallPlan, RegisterCall, toCallTimeoutMs } from './call.ts';
 import type { CallEnvironment, MemberSource } from './member-source.ts';
 import { fetchStatus } from './status.ts';
 import { mergeTokens } from './token.ts';
@@ -152,6 +153,7 @@ export class RegisterOperations {
     const { clock, closeSignal } = this.#environment;
     const ownSession = session ?? { token: '' };
     const stop = new LinkedController(options.signal, closeSignal);
+    const failures = new FailureStreak(clock);
     let last = null as (Map<string, RegisterEntry> & { isOld: boolean }) | null;
     try {
       for (; !stop.signal.aborted; await clock.sleep(FOLLOW_INTERVAL_MS, stop.signal)) {
@@ -164,9 +166,15 @@ export class RegisterOperations {
           const hasLostToken =
             session === null && ['BehindToken', 'ForeignToken'].includes((error as ClientError).code);
           if (hasLostToken) ownSession.token = '';
-          if (stop.signal.aborted || (last !== null && (hasLostToken || isTransient(error)))) return null;
-          throw error;
+          else if (!stop.signal.aborted) {
+            // Before the first result, a cluster without registers cannot be told from a proxy without a route.
+            if (last === null && (error as ClientError).code === 'Misused') throw error;
+            failures.reportOrThrow(error);
+          }
+          return null;
         });
+        if (entries !== null) failures.reset();
+        else if (last === null) continue;
         isOld ||= entries === null;
         if (stop.signal.aborted || (last?.isOld === isOld && haveSameTags(last, entries ?? last))) continue;
         last = Object.assign(new Map<string, RegisterEntry>(entries ?? last), { isOld });

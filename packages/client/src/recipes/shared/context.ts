@@ -2,7 +2,7 @@ import type { BasicStore } from '../../store/types.ts';
 import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { abortError } from '../../support/deadline.ts';
-import { ClientError, type ErrorCode } from '../../support/error.ts';
+import { FailureStreak, isRetryable } from '../../support/recovery.ts';
 import { RoundTripEstimator } from '../../support/round-trip-estimator.ts';
 import { FAILOVER_MS } from '../../support/timing.ts';
 
@@ -39,23 +39,6 @@ export function trackPendingWork<T>({ pendingWork }: RecipeContext, work: Promis
   return work;
 }
 
-/**
- * The errors that recipes retry. `transient`: members and networks recover by themselves, so every recipe retries.
- * `needsOperator`: an operator must repair the cluster first. Long-running recipes such as `lead` wait for the repair,
- * but a single call reports the error.
- *
- * Other errors reach the program, unless the recipe handles them. Retrying them would hide wrong credentials,
- * certificates or permissions.
- */
-const RECOVERY_BY_CODE: Readonly<Partial<Record<ErrorCode, 'transient' | 'needsOperator'>>> = {
-  NoAnswer: 'transient',
-  NoLeader: 'transient',
-  Timeout: 'transient',
-  Unknown: 'transient',
-  TooManyRequests: 'transient',
-  NoSpace: 'needsOperator',
-  CorruptCluster: 'needsOperator',
-};
 /** Timeout of the first attempt of an idempotent write, which must outlast a failover. It doubles with each retry. */
 const FIRST_ATTEMPT_TIMEOUT_MS = 1.25 * FAILOVER_MS;
 const MAX_ATTEMPT_TIMEOUT_MS = 20_000;
@@ -69,15 +52,6 @@ export function getRoundTrips({ store }: RecipeContext): RoundTripEstimator {
   return roundTrips;
 }
 
-/** Whether to retry a request that failed with this error. */
-export function isRetryable(
-  error: unknown,
-  { isLongRunning = false }: Pick<RecipeContext, 'isLongRunning'> = {},
-): boolean {
-  const recovery = error instanceof ClientError ? RECOVERY_BY_CODE[error.code] : undefined;
-  return recovery === 'transient' || (recovery === 'needsOperator' && isLongRunning);
-}
-
 /**
  * Retries a request with backoff until a member responds. The request must be idempotent, even if an earlier attempt is
  * applied late. When `signal` is aborted, throws its reason as a `ClientError`. For a write, `call` should forward both
@@ -89,6 +63,7 @@ export async function retryUntilAnswered<T>(
   call: (attemptOptions: { readonly signal: AbortSignal; readonly timeout: number }) => Promise<T>,
 ): Promise<T> {
   const backoff = new Backoff(context.clock);
+  const failures = new FailureStreak(context.clock);
   for (let timeout = FIRST_ATTEMPT_TIMEOUT_MS; ; timeout = Math.min(MAX_ATTEMPT_TIMEOUT_MS, timeout * 2)) {
     if (signal.aborted) throw abortError(signal);
     try {
@@ -99,7 +74,8 @@ export async function retryUntilAnswered<T>(
       return response;
     } catch (error) {
       if (signal.aborted) throw abortError(signal);
-      if (!isRetryable(error, context)) throw error;
+      if (context.isLongRunning === true) failures.reportOrThrow(error);
+      else if (!isRetryable(error)) throw error;
       await backoff.wait(signal);
     }
   }

@@ -2,7 +2,8 @@
 import type { Lease } from '../../store/types.ts';
 import { unlessAborted } from '../../support/deadline.ts';
 import { MIN_TTL_MS } from '../../support/duration.ts';
-import { isRetryable, type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
+import { isRetryable } from '../../support/recovery.ts';
+import { type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
 
 export const DEFAULT_TTL_MS = 10_000;
 

@@ -6,7 +6,8 @@ import { spanOf, successorKey } from '../../store/operations.ts';
 import type { Bytes, Change, Entry, RangeResult, Span } from '../../store/types.ts';
 import { Backoff } from '../../support/backoff.ts';
 import { ClientError } from '../../support/error.ts';
-import { isRetryable, type RecipeContext, retryUntilAnswered } from './context.ts';
+import { isRetryable } from '../../support/recovery.ts';
+import { asLongRunning, type RecipeContext, retryUntilAnswered } from './context.ts';
 
 /** Maximum number of entries per range request. */
 const PAGE_SIZE = 1_000;
@@ -44,7 +45,7 @@ export async function listAndWatch(
   let initial = initialState;
   while (!signal.aborted) {
     try {
-      const { state, revision } = initial ?? (await readAll(context, span, signal));
+      const { state, revision } = initial ?? (await readAll(asLongRunning(context), span, signal));
       initial = undefined;
       onState(state, revision, null);
       let changes: Change[] = [];
@@ -62,7 +63,7 @@ export async function listAndWatch(
       }
     } catch (error) {
       if (signal.aborted) return;
-      if (!isRetryable(error) && !mustRelist(error)) throw error;
+      if (!isRetryable(error, { isLongRunning: true }) && !mustRelist(error)) throw error;
       await backoff.wait(signal);
     }
   }
@@ -106,17 +107,18 @@ export function waitForDeletion(
 
 /** Like `waitForDeletion`, for any change that matches. */
 export async function waitForChange(
-  { store, clock }: RecipeContext,
+  context: RecipeContext,
   keyOrSpan: string | Span,
   revision: number,
   signal: AbortSignal,
   matches: (change: Change) => boolean,
 ): Promise<void> {
+  const { store, clock } = context;
   try {
     for await (const change of store.watch(keyOrSpan, { from: revision + 1, signal })) if (matches(change)) return;
   } catch (error) {
     if (mustRelist(error)) return;
-    if (!isRetryable(error)) throw error;
+    if (!isRetryable(error, context)) throw error;
     await new Backoff(clock).wait(signal);
   }
 }

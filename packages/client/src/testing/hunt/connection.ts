@@ -36,7 +36,7 @@ export class VirtualConnection
   /** There is no other member to fail over to. */
   readonly responseTimeoutMs = Number.POSITIVE_INFINITY;
   /** Returns the error with which the server rejects a method, or null if the method should run. */
-  getRejection: (method: string) => GrpcError | null = () => null;
+  getRejection: (method: string) => Error | null = () => null;
   readonly #process: VirtualProcess;
   #breakController = new AbortController();
 
@@ -120,6 +120,8 @@ export class VirtualConnection
   }
 
   async *stream(_: string, message: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
+    const rejection = this.getRejection('Watch');
+    if (rejection !== null) throw rejection;
     const { requestUnion } = WatchRequest.decode(message);
     if (requestUnion?.$case !== 'createRequest') throw new Error('a stream must begin with a watch create request');
     const { key, rangeEnd, startRevision, prevKv } = requestUnion.value;

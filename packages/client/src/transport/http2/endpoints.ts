@@ -28,6 +28,8 @@ export class Endpoints {
   #failureCount = 0;
   /** The member that has won a comparison. It is dialed before all others, until it fails. */
   preferredAddress: string | null = null;
+  /** Whether any member was ever reached, which shows that the client's settings are right. */
+  hasConnected = false;
 
   /** Throws `Misused` if an address is malformed. */
   constructor(addresses: readonly string[], hasTls: boolean, random: () => number) {
@@ -80,6 +82,7 @@ export class Endpoints {
   }
 
   onConnected({ address }: Endpoint): void {
+    this.hasConnected = true;
     this.#lastFailureByAddress.delete(address);
   }
 }

@@ -5,6 +5,7 @@ import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
+import { FailureStreak } from '../../support/recovery.ts';
 import type { ConnectionEvent, ConnectOptions, User } from '../remote/connect-options.ts';
 import { classifyFailure } from '../remote/failure.ts';
 import { dialInTurn, openConnection } from './dialer.ts';
@@ -93,7 +94,7 @@ export class Failover {
 
   /**
    * Waits for a connection. If `signal` is aborted first, rejects with its reason. Also rejects if the credentials are
-   * wrong or TLS fails with every member, because waiting cannot fix that.
+   * wrong, or if TLS fails with every member and has never worked.
    */
   async getConnection(signal: AbortSignal): Promise<MemberConnection> {
     for (;;) {
@@ -169,6 +170,7 @@ export class Failover {
     if (this.#isReconnecting || this.#closeController.signal.aborted) return;
     this.#isReconnecting = true;
     const backoff = new Backoff(this.#options.clock);
+    const failures = new FailureStreak(this.#options.clock);
     while (!this.#closeController.signal.aborted) {
       const connection = await this.#dialAny();
       this.#abandoned = undefined;
@@ -177,7 +179,10 @@ export class Failover {
         break;
       }
       const permanentError = this.#findPermanentFailure();
+      const { connectFailure } = this;
       if (permanentError !== null) for (const { reject } of this.#waiters) reject(permanentError);
+      else if (connectFailure !== null && this.#waiters.size > 0 && this.#options.endpoints.hasConnected)
+        failures.report(connectFailure);
       await backoff.wait(this.#closeController.signal, true);
     }
     this.#isReconnecting = false;
@@ -287,6 +292,7 @@ export class Failover {
         code === 'NoLeader' || (cause instanceof GrpcError && cause.code === GrpcCode.deadlineExceeded),
     );
     if (this.#options.waitForReady === false && !isAnyMemberReachable) return this.connectFailure;
+    if (this.#options.endpoints.hasConnected) return null;
     const isDefiniteTlsFailure = ({ code, cause }: ClientError): boolean =>
       code === 'NotTrusted' && !(cause instanceof GrpcError && cause.mayBeCertificateRejection);
     return failures.every(isDefiniteTlsFailure) ? (failures[0] ?? null) : null;

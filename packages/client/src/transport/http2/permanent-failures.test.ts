@@ -1,10 +1,13 @@
 /**
  * Tests permanent failures. They end a connection attempt or a watch immediately, because failing over would not help.
  */
-import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { connect } from '../../connect/connect.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import { systemClock } from '../../support/clock.ts';
 import { ScriptedServer } from '../../testing/scripted-server.ts';
+import { Endpoints } from './endpoints.ts';
+import { Failover } from './failover.ts';
 
 const LONG_TIMEOUT = { timeout: '200s' };
 
@@ -35,6 +38,18 @@ test('connect fails without dialling if the tls callback throws', async () => {
     message: expect.stringContaining('cannot read client.pem'),
   });
   expect(server.connectionCount).toBe(0);
+});
+
+test('a client that has been connected reports a TLS failure, and waits for its repair', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  const tls = vi.fn().mockResolvedValueOnce({}).mockRejectedValueOnce(new Error('cannot read client.pem'));
+  const endpoints = new Endpoints([server.address], false, Math.random);
+  const failover = new Failover({ endpoints, clock: systemClock, tls, user: undefined });
+  onTestFinished(() => (failover.close(), warn.mockRestore()));
+  const { signal } = new AbortController();
+  failover.failOver(await failover.getConnection(signal), 'a reset');
+  expect((await failover.getConnection(signal)).isUsable).toBe(true);
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('client.pem'), { code: 'StillRetrying' }]]);
 });
 
 test('a watch fails instead of reconnecting if the server rejects it as invalid', async () => {

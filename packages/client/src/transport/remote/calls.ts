@@ -166,11 +166,9 @@ class Call {
 
   async #prepareRetry(connection: Connection, failure: Failure, cause: unknown, attemptMs: number): Promise<void> {
     this.#lastFailure = failure;
-    if (failure.remedy === 'newLogin') {
-      // The next attempt logs in again.
-      if (++this.#loginCount > MAX_LOGINS) throw toClientError(failure, 'notApplied', cause);
-      return;
-    }
+    // The next attempt logs in again. Tokens that keep going stale are renewed with backoff.
+    if (failure.remedy === 'newLogin' && ++this.#loginCount <= MAX_LOGINS) return;
+    if (failure.code === 'Unauthenticated') throw toClientError(failure, 'notApplied', cause);
     if (failure.remedy === 'otherMember') this.#connections.failOver(connection, failure.text);
     // The first failover skips its backoff, because another member may respond immediately.
     if (failure.remedy === 'otherMember' && this.#backoff.retries === 0) {

@@ -9,9 +9,11 @@ import {
 } from '../../store/basic-store.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
 import type { Change, Lease, RequestOptions } from '../../store/types.ts';
+import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { MAX_TIMER_MS } from '../../support/duration.ts';
 import { storeClosedError } from '../../support/error.ts';
+import { FailureStreak } from '../../support/recovery.ts';
 import { RequestSender } from './calls.ts';
 import type { Connections } from './connections.ts';
 import { watchChanges } from './watch.ts';
@@ -105,8 +107,17 @@ export abstract class RemoteTransport implements Transport {
   async #readPosition(range: KeyRange): Promise<StorePosition> {
     const { encode, decode } = this.#options.codecs.Range;
     const request = encode(revisionRequest(range));
-    return toStorePosition(
-      decode(await this.sender.call('read', '/etcdserverpb.KV/Range', request, { timeout: MAX_TIMER_MS })),
-    );
+    const backoff = new Backoff(this.#options.clock);
+    const failures = new FailureStreak(this.#options.clock);
+    for (;;) {
+      try {
+        return toStorePosition(
+          decode(await this.sender.call('read', '/etcdserverpb.KV/Range', request, { timeout: MAX_TIMER_MS })),
+        );
+      } catch (error) {
+        failures.reportOrThrow(error);
+        await backoff.wait(this.closeSignal, true);
+      }
+    }
   }
 }

@@ -13,6 +13,7 @@ import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { ClientError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
+import { FailureStreak } from '../../support/recovery.ts';
 import { MAX_LOGINS } from './calls.ts';
 import type { Connection, Connections } from './connections.ts';
 import { classifyOrRethrow, watchCancelError } from './failure.ts';
@@ -82,6 +83,7 @@ class Watch {
   #nextRevision = 1;
   #clusterId: bigint;
   readonly #backoff: Backoff;
+  readonly #failures: FailureStreak;
   /**
    * The watch request starts this many revisions before `#nextRevision`, to detect compaction. A compaction exactly at
    * `#nextRevision` would otherwise go unnoticed: etcd drops that revision's deletions but still accepts the watch.
@@ -96,6 +98,7 @@ class Watch {
     this.#parameters = parameters;
     this.#stopSignal = stopSignal;
     this.#backoff = new Backoff(parameters.clock, BACKOFF);
+    this.#failures = new FailureStreak(parameters.clock);
     this.#clusterId = parameters.clusterId;
     this.#overlapRevisions = parameters.canStartAtCompaction === true ? 0 : 1;
     this.#isStartVerified = typeof parameters.from !== 'number';
@@ -122,16 +125,12 @@ class Watch {
 
   #onFailure(connection: Connection, error: unknown): void {
     const { code, remedy, text } = classifyOrRethrow(error);
-    if (code === 'Unauthenticated' || code === 'PermissionDenied') {
-      // Servers report an expired token on a watch as a permission error.
-      if (++this.#authFailures > MAX_LOGINS)
-        throw new ClientError(code, 'notApplied', `The watch was rejected: ${text}.`, { cause: error });
-      return connection.invalidateToken();
-    }
-    if (remedy !== 'none' || code === 'Timeout' || code === 'Unknown') {
-      return this.#parameters.streamConnections.failOver(connection, text);
-    }
-    throw new ClientError(code, 'notApplied', `The watch failed: ${text}.`, { cause: error });
+    // Servers report an expired token on a watch as a permission error.
+    const isAuthFailure = code === 'Unauthenticated' || code === 'PermissionDenied';
+    if (!isAuthFailure || ++this.#authFailures > MAX_LOGINS)
+      this.#failures.reportOrThrow(new ClientError(code, 'notApplied', `The watch failed: ${text}.`, { cause: error }));
+    if (isAuthFailure || remedy === 'newLogin') connection.invalidateToken();
+    else this.#parameters.streamConnections.failOver(connection, text);
   }
 
   /**
@@ -162,9 +161,10 @@ class Watch {
       const response = this.#parameters.codecs.Watch.decode(bytes);
       if (response.canceled) this.#throwCanceled(response);
       this.#checkCluster(response.header?.clusterId);
+      this.#failures.reset();
+      this.#authFailures = 0;
       if (response.created) continue;
       this.#backoff.reset();
-      this.#authFailures = 0;
       this.#overlapRevisions = 1;
       // A response without events is a progress notification. In other responses, the header's revision may be ahead of
       // events that are still to come.
