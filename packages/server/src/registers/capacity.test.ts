@@ -15,7 +15,7 @@ it.each([
     usage.liveBytes = fraction * limitBytes;
     return [capacity.fullReason, capacity.isOutOfMemory];
   };
-  expect(fillTo(0.42)).toEqual([expect.stringContaining('more memory'), false]);
-  expect(fillTo(0.62)).toEqual([expect.stringContaining('more memory'), true]);
-  expect(fillTo(0.2)).toEqual([null, false]);
+  expect(fillTo(0.16)).toEqual([expect.stringContaining('more memory'), false]);
+  expect(fillTo(0.21)).toEqual([expect.stringContaining('more memory'), true]);
+  expect(fillTo(0.14)).toEqual([null, false]);
 });

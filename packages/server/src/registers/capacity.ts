@@ -6,9 +6,12 @@ const QUOTA_FRACTION = 0.9;
 const CLIENT_HEAP_FRACTION = 0.4;
 /** Both sides of a partition may fill their share, so the limit for replicated values is higher. */
 const PEER_HEAP_FRACTION = 0.6;
-/** Large values are outside the heap, so the registers also have a share of the memory limit. */
-const CLIENT_MEMORY_FRACTION = 0.3;
-const PEER_MEMORY_FRACTION = 0.45;
+/**
+ * Large values are outside the heap, so the registers also have a share of the memory limit. It is small because a
+ * restart holds the whole log beside the values, and the log has up to three times their size.
+ */
+const CLIENT_MEMORY_FRACTION = 0.15;
+const PEER_MEMORY_FRACTION = 0.2;
 
 interface Usage {
   readonly liveBytes: number;
@@ -26,7 +29,7 @@ export class Capacity {
   readonly #space: MemberSpace;
   readonly #usage: () => Usage;
   readonly #memoryLimitBytes = memoryLimitBytes();
-  readonly #heapLimitBytes = usableBytes(getHeapStatistics());
+  readonly #heapLimitBytes = Math.min(usableBytes(getHeapStatistics()), this.#memoryLimitBytes);
   readonly #heapBudget = new HeapBudget();
 
   constructor(space: MemberSpace, usage: () => Usage) {
@@ -40,7 +43,7 @@ export class Capacity {
     const { quotaBytes, usedBytes, fullReason } = this.#space;
     if (usedBytes >= QUOTA_FRACTION * quotaBytes)
       return `The data fill ${100 * QUOTA_FRACTION} % of this member's quota of ${quotaBytes} bytes. Delete registers, or raise --quota-bytes.`;
-    if (this.#memoryBytes >= CLIENT_MEMORY_FRACTION * this.#memoryLimitBytes)
+    if (this.#usage().liveBytes >= CLIENT_MEMORY_FRACTION * this.#memoryLimitBytes)
       return `The registers have used up their share of this member's memory of ${Math.round(this.#memoryLimitBytes / 2 ** 20)} MiB. Delete registers, or give its container or machine more memory.`;
     if (this.#usage().heapBytes >= CLIENT_HEAP_FRACTION * this.#heapLimitBytes || this.#heapBudget.isExhausted)
       return `The registers have used up their share of this member's heap of ${Math.round(this.#heapLimitBytes / 2 ** 20)} MiB. Delete registers, or give the member more memory and raise Node's --max-old-space-size.`;
@@ -50,16 +53,10 @@ export class Capacity {
   /** Whether even the values of peers must be dropped. */
   get isOutOfMemory(): boolean {
     return (
-      this.#memoryBytes >= PEER_MEMORY_FRACTION * this.#memoryLimitBytes ||
+      this.#usage().liveBytes >= PEER_MEMORY_FRACTION * this.#memoryLimitBytes ||
       this.#usage().heapBytes >= PEER_HEAP_FRACTION * this.#heapLimitBytes ||
       this.#heapBudget.isExhausted
     );
-  }
-
-  /** An overestimate, because keys and small values count in both terms. */
-  get #memoryBytes(): number {
-    const { liveBytes, heapBytes } = this.#usage();
-    return liveBytes + heapBytes;
   }
 
   close(): void {
