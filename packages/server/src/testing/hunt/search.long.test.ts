@@ -104,7 +104,7 @@ test.each([
   ['acknowledges before its sync', createAimedFaults, 1, 'Durable Election'],
   ['renews a lease without a quorum', aimedAt(['deposals']), 1, 'Lease Renewal'],
   ['never times out a silent peer', aimedAt(['outage'], { outage: 'paused' }), 1, 'Silent peers time out'],
-  ['reports a resent command as not applied', aimedAt(['deposals']), 14, 'Outcomes are true'],
+  ['reports a resent command as not applied', aimedAt(['deposals']), 30, 'Outcomes are true'],
   ['trusts its log after a failed sync', aimedAt(['failedSync']), 4, 'Logs survive'],
   ['is removed before it has drained', aimedAt(['drain']), 1, 'No lost write'],
 ])('the search catches a member that %s', async (bug, createScenario, from, rule) => {
