@@ -63,7 +63,7 @@ const LAYERS = {
     ['connect', 'migration'],
     ['queue', 'registers'],
     ['recipes', 'transport'],
-    ['telemetry'],
+    ['recovery', 'telemetry'],
     ['store', 'grpc'],
     ['support'],
   ],

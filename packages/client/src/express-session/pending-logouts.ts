@@ -1,4 +1,4 @@
-import { isRetryable } from '../support/recovery.ts';
+import { isRetryable } from '../recovery/recovery.ts';
 import type { SessionCall } from './sessions.ts';
 
 const RETRY_MS = 2_000;

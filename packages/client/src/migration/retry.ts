@@ -1,6 +1,6 @@
+import { isRetryable } from '../recovery/recovery.ts';
 import { Backoff } from '../support/backoff.ts';
 import { type Clock, Moment } from '../support/clock.ts';
-import { isRetryable } from '../support/recovery.ts';
 
 /** How long a store may be unreachable before the migration fails. */
 const RETRY_FOR_MS = 60_000;

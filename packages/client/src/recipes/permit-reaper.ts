@@ -3,10 +3,11 @@
  * leases, so a long one may never end. Wall clocks cannot be trusted to end it, because one wrong clock would free the
  * permits of all processes. So a process deletes a permit only after it has seen it for its whole lifetime.
  */
+
+import { isRetryable } from '../recovery/recovery.ts';
 import { del } from '../store/operations.ts';
 import type { BasicStore } from '../store/types.ts';
 import { LinkedController } from '../support/linked-controller.ts';
-import { isRetryable } from '../support/recovery.ts';
 import type { RecipeContext } from './shared/context.ts';
 
 /** Extra wait before a check. It lets leases end by themselves, and is the shortest time between two checks. */

@@ -1,10 +1,11 @@
 /** Reserves the permits of a shared rate limit, for `rateLimit` and for the workers of a queue. */
+
+import { isRetryable } from '../recovery/recovery.ts';
 import { get, put } from '../store/operations.ts';
 import type { Change, Entry, Lease } from '../store/types.ts';
 import { Backoff } from '../support/backoff.ts';
 import { Moment } from '../support/clock.ts';
 import { ClientError } from '../support/error.ts';
-import { isRetryable } from '../support/recovery.ts';
 import { observePermits } from './permit-reaper.ts';
 import { type RecipeContext, retryUntilAnswered } from './shared/context.ts';
 import { grantLease, revokeInBackground } from './shared/leases.ts';

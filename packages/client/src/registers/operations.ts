@@ -1,5 +1,6 @@
 /** The methods of `store.registers` and of its sessions. */
 import * as wire from '../generated/polder/registers/v1/registers.ts';
+import { FailureStreak } from '../recovery/recovery.ts';
 import { DecodedValue } from '../store/entry.ts';
 import { bytes } from '../store/operations.ts';
 import type {
@@ -18,7 +19,6 @@ import { argumentTypeError, ClientError, misuseError } from '../support/error.ts
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
 import { withJsonEntries } from '../support/printing.ts';
-import { FailureStreak } from '../support/recovery.ts';
 import { type CallPlan, RegisterCall, toCallTimeoutMs } from './call.ts';
 import type { CallEnvironment, MemberSource } from './member-source.ts';
 import { fetchStatus } from './status.ts';

@@ -1,8 +1,8 @@
+import { FailureStreak, isRetryable } from '../../recovery/recovery.ts';
 import type { BasicStore } from '../../store/types.ts';
 import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { abortError } from '../../support/deadline.ts';
-import { FailureStreak, isRetryable } from '../../support/recovery.ts';
 import { RoundTripEstimator } from '../../support/round-trip-estimator.ts';
 import { FAILOVER_MS } from '../../support/timing.ts';
 

@@ -1,8 +1,9 @@
 /** Grants and revokes the leases that recipes (locks, elections and so on) use, with retries. */
+
+import { isRetryable } from '../../recovery/recovery.ts';
 import type { Lease } from '../../store/types.ts';
 import { unlessAborted } from '../../support/deadline.ts';
 import { MIN_TTL_MS } from '../../support/duration.ts';
-import { isRetryable } from '../../support/recovery.ts';
 import { type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
 
 export const DEFAULT_TTL_MS = 10_000;

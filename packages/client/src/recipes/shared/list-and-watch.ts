@@ -2,11 +2,12 @@
  * The list-and-watch pattern: reads a key range (a span) once, and keeps the copy current by watching from that
  * revision on.
  */
+
+import { isRetryable } from '../../recovery/recovery.ts';
 import { spanOf, successorKey } from '../../store/operations.ts';
 import type { Bytes, Change, Entry, RangeResult, Span } from '../../store/types.ts';
 import { Backoff } from '../../support/backoff.ts';
 import { ClientError } from '../../support/error.ts';
-import { isRetryable } from '../../support/recovery.ts';
 import { asLongRunning, type RecipeContext, retryUntilAnswered } from './context.ts';
 
 /** Maximum number of entries per range request. */

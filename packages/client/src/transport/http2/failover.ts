@@ -2,10 +2,10 @@
 
 import { explainTlsFailure } from '../../grpc/reasons.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import { FailureStreak } from '../../recovery/recovery.ts';
 import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
-import { FailureStreak } from '../../support/recovery.ts';
 import type { ConnectionEvent, ConnectOptions, User } from '../remote/connect-options.ts';
 import { classifyFailure } from '../remote/failure.ts';
 import { dialInTurn, openConnection } from './dialer.ts';

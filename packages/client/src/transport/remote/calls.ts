@@ -129,7 +129,7 @@ class Call {
     this.#throwIfAbortedOrTimedOut('notApplied');
     // Without a connection, the calls ahead are stuck for another reason than overload.
     const failure = this.#connections.usableConnection === null ? this.#connections.connectFailure : null;
-    const text = failure?.message ?? 'too many requests are waiting. Retry later';
+    const text = failure?.message ?? 'too many requests are waiting. Make fewer at once';
     throw toClientError({ code: unknownAsNoAnswer(failure?.code ?? 'TooManyRequests'), text }, 'notApplied');
   }
 

@@ -1,5 +1,6 @@
 /** The part of a transport that gRPC and JSON share: requests and watches over connections to a cluster's members. */
 
+import { FailureStreak } from '../../recovery/recovery.ts';
 import {
   isRead,
   type LeaseOptions,
@@ -13,7 +14,6 @@ import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { MAX_TIMER_MS } from '../../support/duration.ts';
 import { storeClosedError } from '../../support/error.ts';
-import { FailureStreak } from '../../support/recovery.ts';
 import { RequestSender } from './calls.ts';
 import type { Connections } from './connections.ts';
 import { watchChanges } from './watch.ts';

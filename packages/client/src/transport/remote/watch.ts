@@ -6,6 +6,7 @@
 import type { WatchResponse } from '../../generated/etcdserverpb/rpc.ts';
 import { type Event, Event_EventType as EventType } from '../../generated/mvccpb/kv.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import { FailureStreak } from '../../recovery/recovery.ts';
 import { toChange } from '../../store/entry.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
 import type { Change } from '../../store/types.ts';
@@ -13,7 +14,6 @@ import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { ClientError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
-import { FailureStreak } from '../../support/recovery.ts';
 import { MAX_LOGINS } from './calls.ts';
 import type { Connection, Connections } from './connections.ts';
 import { classifyOrRethrow, watchCancelError } from './failure.ts';

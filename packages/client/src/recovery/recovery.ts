@@ -1,8 +1,8 @@
 /** Decides which errors end a loop, such as a worker or a watch, and reports the others. */
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
 import { findObserver } from '../store/simulator.ts';
-import { type Clock, systemClock } from './clock.ts';
-import { ClientError, type ErrorCode } from './error.ts';
+import { type Clock, systemClock } from '../support/clock.ts';
+import { ClientError, type ErrorCode } from '../support/error.ts';
 
 /**
  * `transient`: members and networks recover by themselves, so every recipe retries. `needsOperator`: a loop waits for

@@ -1,13 +1,13 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { systemClock } from './clock.ts';
-import { ClientError } from './error.ts';
+import { systemClock } from '../support/clock.ts';
+import { ClientError } from '../support/error.ts';
 import { FailureStreak } from './recovery.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
 test.each([
-  ['NotTrusted', [0, 60]],
-  ['NoLeader', [10, 70]],
+  ['CorruptCluster', [0, 60]],
+  ['BehindToken', [10, 70]],
 ] as const)('two loops that keep failing with %s warn at the seconds %j', (code, expected) => {
   let second = 0;
   const warnedAt: number[] = [];
