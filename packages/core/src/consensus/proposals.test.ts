@@ -49,6 +49,20 @@ it('expiry rejects an unsent proposal with NoLeader, and a sent one with Unknown
   ]);
 });
 
+it('leaves the host no room while committed proposals wait long to be applied', () => {
+  const context = new ReplicaContext<SharedMessage>(1, DEFAULT_TIMING, { put: () => {} });
+  const proposals = new Proposals(context);
+  proposals.add(1, utf8('a'));
+  proposals.send(2, null);
+  const origin = { member: 1, boot: context.boot, sequence: 1, acknowledgedThrough: 0 };
+  proposals.onCommitted({ term: 1, index: 7, origin, command: utf8('a') });
+  expect(proposals.freeBytes).toBeGreaterThan(0);
+  context.nowUs += 300_000;
+  expect(proposals.freeBytes).toBe(0);
+  proposals.onApplied(7);
+  expect(proposals.freeBytes).toBeGreaterThan(0);
+});
+
 it('limits the total size of pending commands, but admits a single oversized command', () => {
   const rejectedIds: number[] = [];
   const put = (effect: Effect<SharedMessage>): void => void (effect.type === 'rejected' && rejectedIds.push(effect.id));

@@ -52,6 +52,7 @@ interface PendingProposal {
 interface CommittedProposal {
   readonly sequence: number;
   readonly index: number;
+  readonly committedAtUs: number;
   readonly deadlineUs: number;
 }
 
@@ -63,7 +64,12 @@ const pendingProposalCodec = record<PendingProposal>({
   transmission: orNull(record<Transmission>({ sentAtUs: varint, flightBytes: varint, committedBytes: varint })),
   nextSendUs: varint,
 });
-const committedProposalCodec = record<CommittedProposal>({ sequence: varint, index: varint, deadlineUs: varint });
+const committedProposalCodec = record<CommittedProposal>({
+  sequence: varint,
+  index: varint,
+  committedAtUs: varint,
+  deadlineUs: varint,
+});
 
 /**
  * This member's pending proposals, oldest first. They are retransmitted until they are committed. The state machine's
@@ -100,6 +106,9 @@ export class Proposals extends SerializableState implements ProposalRoom {
   /** Without a leader, nothing is overloaded, and proposals wait here for one. */
   get freeBytes(): number {
     if (!this.#hasLeader) return Number.POSITIVE_INFINITY;
+    // Commands can cost far more to apply than to commit. Reads and renewals would wait behind all that is committed.
+    const { nowUs } = this.#context;
+    if (nowUs - (this.#awaitingApply[0]?.committedAtUs ?? nowUs) > this.targetDelayUs / 4) return 0;
     return this.#pending.size >= MAX_PENDING - SPARE_PENDING ? 0 : this.#windowBytes - this.#pendingBytes;
   }
 
@@ -248,7 +257,7 @@ export class Proposals extends SerializableState implements ProposalRoom {
     if (!isFromThisBoot) return this.#context.emit(STOP_ON_REUSED_BOOT);
     if (pending === undefined) return;
     this.#remove(pending);
-    this.#awaitingApply.push({ sequence, index, deadlineUs: pending.deadlineUs });
+    this.#awaitingApply.push({ sequence, index, committedAtUs: this.#context.nowUs, deadlineUs: pending.deadlineUs });
     if (pending.transmission === null) return;
     const { sentAtUs, flightBytes } = pending.transmission;
     this.#lostBeforeUs = Math.max(this.#lostBeforeUs, sentAtUs);
