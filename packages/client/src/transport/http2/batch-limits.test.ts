@@ -27,7 +27,8 @@ describe('a batch stays within what a server accepts by default', () => {
   test.each([
     [128, [128]],
     [129, [128, 1]],
-  ])('%i puts are sent in batches of size %j', async (count, sizes) => {
+    [12_800, Array(100).fill(128)],
+  ])('%i puts are sent in full batches', async (count, sizes) => {
     expect(await measureBatchSizes(Array.from({ length: count }, (_, index) => [`${index}`, 1]))).toEqual(sizes);
   });
 
@@ -41,4 +42,17 @@ describe('a batch stays within what a server accepts by default', () => {
   test('two puts of one key are sent in separate transactions', async () => {
     expect(await measureBatchSizes(['a', 'b', 'a'].map((key) => [key, 1]))).toEqual([2, 1]);
   });
+});
+
+test('a huge burst is sent in parts, so that the calls that still wait have a known outcome', async () => {
+  const { promise: sent, resolve } = Promise.withResolvers<void>();
+  const batcher = new Batcher({ call: () => new Promise(() => resolve()) } as unknown as RequestSender);
+  const controllers = Array.from({ length: 9_000 }, () => new AbortController());
+  const outcomes = controllers.map(({ signal }, index) => {
+    const value = { ...PutRequest.decode(EMPTY), key: Buffer.from(`${index}`) };
+    return batcher.add({ $case: 'requestPut', value }, { signal, timeout: '5m' }).catch(({ outcome }) => outcome);
+  });
+  await sent;
+  for (const controller of controllers) controller.abort('stop');
+  expect((await Promise.all(outcomes)).indexOf('notApplied')).toBe(8_192);
 });

@@ -16,6 +16,8 @@ import { revisionOf } from '../remote/wire.ts';
  */
 const MAX_OPERATIONS = 128;
 const MAX_BYTES = 1_000_000;
+/** Further calls wait here, so that those whose time runs out have a known outcome. */
+const MAX_CALLS_IN_FLIGHT = 8_192;
 const EMPTY_BYTES = new Uint8Array(0);
 
 /** Errors that one call can cause, but that fail the whole batch. */
@@ -46,6 +48,9 @@ interface QueuedCall {
 export class Batcher {
   readonly #sender: RequestSender;
   #queue: QueuedCall[] = [];
+  /** The calls before this index have left the queue. */
+  #next = 0;
+  #callsInFlight = 0;
   readonly #batchesInFlight = new Set<Batch>();
 
   constructor(sender: RequestSender) {
@@ -75,30 +80,32 @@ export class Batcher {
       const timer = setTimeout(() => runAfterPendingIo(onTimeout), timeoutMs);
       if (signal?.aborted === true) return onAbort();
       signal?.addEventListener('abort', onAbort, { once: true });
-      if (this.#queue.length === 0) setImmediate(() => this.#sendAll());
+      if (this.#queue.length === 0) setImmediate(() => this.#sendQueued());
       this.#queue.push(call);
     });
   }
 
-  #sendAll(): void {
-    const queue = this.#queue;
-    this.#queue = [];
-    let batch = new Batch();
-    for (const call of queue) {
-      if (call.isSettled) continue;
-      if (!batch.canAdd(call)) {
-        void this.#send(batch);
-        batch = new Batch();
+  #sendQueued(): void {
+    while (this.#next < this.#queue.length && this.#callsInFlight < MAX_CALLS_IN_FLIGHT) {
+      const batch = new Batch();
+      for (; this.#next < this.#queue.length; this.#next++) {
+        const call = this.#queue[this.#next] as QueuedCall;
+        if (call.isSettled) continue;
+        if (!batch.canAdd(call)) break;
+        batch.add(call);
       }
-      batch.add(call);
+      void this.#send(batch);
     }
-    void this.#send(batch);
+    if (2 * this.#next < this.#queue.length) return;
+    this.#queue = this.#queue.slice(this.#next);
+    this.#next = 0;
   }
 
   async #send(batch: Batch): Promise<void> {
     // Wait for earlier batches that write the same keys, so that those writes keep their order.
     const earlierBatches = [...this.#batchesInFlight].filter((earlier) => earlier.overlaps(batch));
     this.#batchesInFlight.add(batch);
+    this.#callsInFlight += batch.calls.length;
     await Promise.all(earlierBatches.map(({ done }) => done));
     const calls = batch.calls.filter(({ isSettled }) => !isSettled);
     try {
@@ -108,6 +115,9 @@ export class Batcher {
     }
     this.#batchesInFlight.delete(batch);
     batch.markDone();
+    const wasFull = this.#callsInFlight >= MAX_CALLS_IN_FLIGHT;
+    this.#callsInFlight -= batch.calls.length;
+    if (wasFull) this.#sendQueued();
   }
 
   async #execute(calls: readonly QueuedCall[]): Promise<void> {
@@ -167,8 +177,10 @@ class Batch {
     else this.#deletedRanges.push(range);
   }
 
-  overlaps({ calls }: Batch): boolean {
-    return calls.some((call) => isWrite(call) && this.#hasWriteIn(keyRange(call)));
+  overlaps(other: Batch): boolean {
+    if (this.#deletedRanges.length + other.#deletedRanges.length === 0)
+      return [...other.#writtenKeys].some((key) => this.#writtenKeys.has(key));
+    return other.calls.some((call) => isWrite(call) && this.#hasWriteIn(keyRange(call)));
   }
 
   /** Whether a call of this batch writes in `range`. */
