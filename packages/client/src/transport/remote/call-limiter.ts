@@ -1,7 +1,8 @@
 import type { Clock } from '../../support/clock.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 
-const MAX_FLIGHT_BYTES = 16 * 1024 * 1024;
+/** A member proposes no more at once. The rest would wait in the socket, ahead of the pings. */
+const MAX_FLIGHT_BYTES = 8 * 1024 * 1024;
 const MAX_CALLS = 2_048;
 const MIN_CALLS = 64;
 /** Under lasting overload, the member gets one call that fails for this many that succeed. */

@@ -35,7 +35,7 @@ it('keeps 2,048 writes in flight, and still sends reads and urgent calls at once
 });
 
 it.each([
-  ['5s', 48],
+  ['5s', 24],
   ['1m', 100],
 ])('with a timeout of %s, sends the %i large writes that can meet it, in order', async (timeout, count) => {
   const outcomes = createMember().burst(100, 2 ** 20, { timeout });
