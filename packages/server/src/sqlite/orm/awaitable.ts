@@ -24,37 +24,22 @@ export function copyPlain(awaitable: object): object {
   return Object.defineProperties({}, properties);
 }
 
-export interface PromiseObserver {
+interface PromiseObserver {
   /** Called for each read of a property that the promise lacks. */
   onColumnRead(name: string): void;
-  /** Called when `then`, `catch` or `finally` is read. Returns the function for the time when that method is called. */
-  prepareUse(): UsePromise;
+  /** Called for each use of `then`, `catch` or `finally`. */
+  getPromise(): Promise<unknown>;
 }
 
-/** `isReturned` means that its only use so far is to resolve another promise, as `return` does in an async function. */
-export type UsePromise = (isReturned: boolean) => Promise<unknown>;
-
-/**
- * Returns a promise that reports how it is used, and that has the other properties of `base`. ECMAScript defines the
- * difference: `await` first reads a promise's `constructor` (PromiseResolve), and `return` reads only `then`, which it
- * calls later (NewPromiseResolveThenableJob).
- */
+/** Returns a promise that reports how it is used, and that has the other properties of `base`. */
 export function observePromise(observer: PromiseObserver, base: object = Object.create(Promise.prototype)): object {
-  let isOnlyReturned = true;
   const get = (target: object, key: string | symbol): unknown => {
-    if (key === 'constructor') {
-      isOnlyReturned = false;
-      // With `Promise`, `await` would bypass `then`.
-      return Object;
-    }
+    // With `Promise`, `await` would bypass `then`.
+    if (key === 'constructor') return Object;
     if (typeof key === 'string' && !(key in target)) observer.onColumnRead(key);
     if (!PROMISE_METHODS.includes(key as 'then')) return Reflect.get(target, key);
-    const use = observer.prepareUse();
-    let isLater = false;
-    queueMicrotask(() => (isLater = true));
-    return (...handlers: []) => use((isOnlyReturned &&= isLater))[key as 'then'](...handlers);
+    return (...handlers: []) => observer.getPromise()[key as 'then'](...handlers);
   };
-  // TypeScript's `await` for old targets looks like a `return` unless its operand is an instance of `Promise`.
   const prototype = new Proxy(base, { get, getPrototypeOf: () => Promise.prototype });
   return Object.setPrototypeOf(Promise.resolve(), prototype);
 }

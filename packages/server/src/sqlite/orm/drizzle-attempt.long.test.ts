@@ -50,7 +50,7 @@ function describeResult(value) {
 }
 
 /** Yields each query, and gets its result back from one of the `STYLES`. Every result ends up in the database. */
-function* runSteps(tx, steps, toCallback, describe) {
+function* runSteps(tx, steps, toCallback) {
   let value;
   for (const { query, name, nested, isCaught } of steps) {
     try {
@@ -59,7 +59,7 @@ function* runSteps(tx, steps, toCallback, describe) {
       if (!isCaught) throw error;
       value = 'caught';
     }
-    yield insert(tx, sql`(select max(id) from log) || ${describe(value)}`).run();
+    yield insert(tx, sql`(select max(id) from log) || ${describeResult(value)}`).run();
   }
   return value;
 }
@@ -103,10 +103,6 @@ function arbitraryProgram(styles, mayCatch, depth = 2) {
   });
 }
 
-/** No proxy can notice these tests. */
-const describeUnnoticed = (value) => JSON.stringify([typeof value, !value, Array.isArray(value)]);
-const forgetfulProgram = arbitraryProgram(['synchronous'], false).map(({ steps }) => ({ style: 'forgetful', steps }));
-
 it.each([
   ['synchronous code does what it does on better-sqlite3', arbitraryProgram(['synchronous'], false), {}],
   [
@@ -119,17 +115,12 @@ it.each([
     arbitraryProgram(Object.keys(STYLES), true),
     { mayRefuse: true },
   ],
-  [
-    'so does an async callback that tests its results without any await',
-    forgetfulProgram,
-    { mayRefuse: true, describe: describeUnnoticed },
-  ],
-])('%s', async (_, programs, { mayRefuse = false, describe = describeResult }) => {
+])('%s', async (_, programs, { mayRefuse = false }) => {
   const orm = await start();
   const plain = plainDrizzle(new Database(':memory:').exec(CREATE_TABLE), { schema: { log } });
   const run = async (database, program) => {
     const toCallback = ({ style, steps }) =>
-      STYLES[database === plain ? 'synchronous' : style]((tx) => runSteps(tx, steps, toCallback, describe));
+      STYLES[database === plain ? 'synchronous' : style]((tx) => runSteps(tx, steps, toCallback));
     await database.delete(log);
     await insert(database, 'c');
     const result = await (async () => database.transaction(toCallback(program)))().then(describeResult, () => 'failed');
@@ -199,6 +190,11 @@ it.each([
     'gets several missing rows from a helper at once',
     async (tx) => (insert(tx, 'a').run(), await Promise.all(['b', 'c'].map(async (name) => find(tx, name).get()))),
   ],
+  ['returns a missing row', async (tx) => (insert(tx, 'a').run(), find(tx, 'b').get())],
+  [
+    'first starts an unrelated promise',
+    (tx) => ((async () => {})().catch(() => {}), find(tx, 'a').get() ?? insertRaw(tx, 'a')),
+  ],
   ['chains raw SQL', (tx) => insertRaw(tx, 'a').then(() => find(tx, 'b').get())],
   ['passes raw SQL to Promise.all', (tx) => Promise.all([insertRaw(tx, 'a'), tx.run(sql`select 1`)])],
   [
@@ -235,45 +231,39 @@ it.each(GETTERS)('synchronous code may return a row if it exists, and otherwise 
   expect(await readNames(orm)).toEqual([null, 'a', null, null, 'b']);
 });
 
-it.each(GETTERS)('an async callback without any await may return a row or else create it: %s', async (_, get) => {
+it.each([
+  ['as it is', (run) => run],
+  ['bound', (run) => run.bind(null)],
+  ['wrapped', (run) => (tx) => run(tx)],
+])('an async callback runs once, and each chain in it at most twice: %s', async (_, adapt) => {
   const orm = await start();
-  const getOrCreate = async (tx, name) => {
-    insert(tx, null).run();
-    return get(tx, name) || get(tx, name.toUpperCase()) || insert(tx, name).returning().get();
+  const runs = { outer: 0, a: 0, b: 0, c: 0 };
+  const create = (name) => (tx) => {
+    runs[name]++;
+    insert(tx, `before ${name}`).run();
+    if (name === 'c') return Promise.all([insert(tx, name), insertRaw(tx, 'last')]);
+    return find(tx, name)
+      .get()
+      .then(() => insert(tx, name));
   };
-  const named = orm.namedTransaction('getOrCreate', getOrCreate);
-  expect([await named('a'), await named('a')]).toEqual(Array(2).fill({ id: 2, name: 'a' }));
-  expect(await orm.transaction(async (tx) => (insert(tx, 'b').run(), get(tx, 'c')))).toBeUndefined();
-  expect(await readNames(orm)).toEqual([null, 'a', null, 'b']);
+  const run = async (tx) => {
+    runs.outer++;
+    await Promise.all(['x', 'y'].map(async (name) => find(tx, name).get()));
+    await Promise.all(['a', 'b', 'c'].map((name) => tx.transaction(adapt(create(name)))));
+  };
+  await orm.transaction(adapt(run));
+  expect(runs).toEqual({ outer: 1, a: 2, b: 2, c: 2 });
+  expect(await readNames(orm)).toEqual(['before a', 'a', 'before b', 'b', 'before c', 'c', 'last']);
 });
 
-it.each(GETTERS)(
-  'an async callback without any await may return a row after it has acted on it: %s',
-  async (_, get) => {
-    const orm = await start();
-    const toggle = async (tx) => {
-      const before = get(tx, 'a');
-      (before ? tx.delete(log) : insert(tx, 'a')).run();
-      return before;
-    };
-    expect([await orm.transaction(toggle), await readNames(orm)]).toEqual([undefined, ['a']]);
-    expect([await orm.transaction(toggle), await readNames(orm)]).toEqual([{ id: 1, name: 'a' }, []]);
-  },
-);
-
-it('a callback that awaits its writes may return an unawaited row after it has acted on it', async () => {
+it('what the first run of a repeated callback left running has no effect', async () => {
   const orm = await start();
-  const toggle = async (tx) => {
-    await tx.run(sql`select 1`);
-    const before = find(tx, 'a').get();
-    await (before ? tx.delete(log) : insert(tx, 'a'));
-    return before;
-  };
-  expect([await orm.transaction(toggle), await readNames(orm)]).toEqual([undefined, ['a']]);
-  expect([await orm.transaction(toggle), await readNames(orm)]).toEqual([{ id: 1, name: 'a' }, []]);
+  const later = async (tx) => (await insert(tx, null), await insert(tx, null));
+  await orm.transaction((tx) => Promise.all([find(tx, 'a').get(), later(tx), tx.transaction(later), later(tx)]));
+  expect(await readNames(orm)).toHaveLength(6);
 });
 
-it('a callback that reads a missing row before it returns it fails as on better-sqlite3', async () => {
+it('a callback that reads a missing row before it returns it fails', async () => {
   const orm = await start();
   const run = async (tx) => {
     insert(tx, 'before').run();
@@ -281,7 +271,7 @@ it('a callback that reads a missing row before it returns it fails as on better-
     await insert(tx, `${row.id}`);
     return row;
   };
-  await expect(orm.transaction(run)).rejects.toThrow(TypeError);
+  await expect(orm.transaction(run)).rejects.toMatchObject({ code: 'MissingAwait' });
   expect(await readNames(orm)).toEqual([]);
 });
 
@@ -362,8 +352,8 @@ it.each([
           .get()
           .then(() => insert(tx, 'a'))
           .then(() => insert(tx, 'b'));
-      } catch {
-        return null;
+      } catch (cause) {
+        throw new Error('The import failed.', { cause });
       }
     },
   ],

@@ -3,8 +3,8 @@
  *
  * Rows suit both styles, because they are real and can also be awaited. A missing row, the result of a nested
  * transaction and the moment at which raw SQL runs depend on the style. Only a callback's return value proves its
- * style, so an attempt that depended on a wrong assumption is rolled back and repeated. An error is always a promise,
- * and a promise that nobody awaits fails the transaction.
+ * style, so a callback that depended on a wrong assumption is rolled back and repeated once, without those around it.
+ * An error is always a promise, and a promise that nobody awaits fails the transaction.
  */
 import { types } from 'node:util';
 import { promiseHooks } from 'node:v8';
@@ -13,19 +13,12 @@ import { ignoreRejection, isThenable } from '../../embed/state-machine/callbacks
 import type { SQLInputValue, Sql, StatementResult } from '../index.ts';
 import { executeStatement } from '../sql/execute.ts';
 import { afterMicrotasks } from '../write/transaction-runner.ts';
-import { canMakeAwaitable, copyPlain, makeAwaitable, observePromise, type PromiseObserver } from './awaitable.ts';
-import { ReturnedQueries } from './returned-queries.ts';
+import { canMakeAwaitable, copyPlain, makeAwaitable, observePromise } from './awaitable.ts';
 import { Savepoints } from './savepoints.ts';
 import { finishTransaction } from './transaction.ts';
 
 /** Ends a loop such as `while (query.get())`, for which a promise is always true. */
 const MAX_UNAWAITED = 100_000;
-/** The source of a function that has no result, because its body is a block without `return`. */
-const PROCEDURE = /^[\w\s$(),]*(?:=>\s*)?\{(?!.*(?:\breturn\b|\[native code\]))/s;
-/** Source that treats a result as a promise. On a missing row it would throw, and might catch that error itself. */
-const CHAINED_RESULT = /\.(?:get|transaction)\([^;]*\)\s*\??\.(?:then|catch|finally)\(/;
-
-type Callback = (...args: never[]) => unknown;
 
 export interface RawQuery {
   execute(): Promise<unknown>;
@@ -35,88 +28,60 @@ export interface RawQuery {
 
 /** The time from the call of a callback to its return. Code that runs outside every invocation is asynchronous. */
 interface Invocation {
-  readonly callback: Callback;
-  /** Positive inside an `async` function that the callback has called, also a transpiled one. */
-  pendingPromises: number;
+  /** Not empty inside an `async` function, also a bound, wrapped or transpiled one. */
+  readonly pendingPromises: Set<Promise<unknown>>;
+  /** The results of raw queries that ran before they were awaited, oldest first. */
+  readonly eagerResults: Set<unknown>;
   /** Fixed at the first query. */
   assumesAsync: boolean | undefined;
   provedAsync: boolean;
   dependsOnStyle: boolean;
+  outcome: { readonly value?: unknown; readonly error?: unknown };
+  onReordered?: () => void;
 }
 
-interface AwaitOptions {
-  /** If true, only an error must be awaited. */
-  readonly hasNoResult?: boolean;
-  readonly prepareUse?: PromiseObserver['prepareUse'] | undefined;
-}
-
-/** Repeats `run` until every callback has run in its own style. Each callback or query causes at most one repetition. */
-export async function runAttempts(sql: Sql, run: (attempt: Attempt) => unknown): Promise<unknown> {
-  const asyncBySource = new Map<string, boolean>();
-  let firstError: Error | undefined;
-  const plainQueries = new Set<number>();
-  sql.prepare('savepoint polder_attempt').run();
-  for (;;) {
-    const attempt = new Attempt(sql, asyncBySource, new ReturnedQueries(plainQueries));
-    const [outcome] = await Promise.allSettled([(async () => await run(attempt))()]);
-    const misjudged = attempt.abandonIfMisjudged();
-    if (misjudged !== undefined) {
-      if (outcome.status === 'rejected') firstError ??= outcome.reason as Error;
-      const source = String(misjudged.callback);
-      if (asyncBySource.has(source)) throw firstError ?? missingAwaitError('mixes promises with synchronous code');
-      asyncBySource.set(source, misjudged.provedAsync);
-    } else if (!attempt.abandonIfInDoubt(outcome)) return attempt.finish(outcome);
-    sql.prepare('rollback to polder_attempt').run();
-  }
+/** Something that fails the transaction, unless it is awaited or its callback is repeated. */
+interface Obligation {
+  readonly savepoint: Savepoints['current'];
+  readonly isLazyQuery: boolean;
+  createError: () => unknown;
 }
 
 export class Attempt {
   readonly #sql: Sql;
-  readonly #asyncBySource: ReadonlyMap<string, boolean>;
-  readonly #returnedQueries: ReturnedQueries;
-  readonly #savepoints = new Savepoints(async (text, values) =>
-    // What an abandoned attempt has left running never continues.
-    this.#isAbandoned ? new Promise<never>(() => undefined) : this.#execute(text, values),
-  );
+  readonly #savepoints = new Savepoints(async (text, values) => this.#execute(text, values));
   readonly #awaitableResults = new WeakSet<object>();
-  /** The promises that nobody has awaited yet, with the error for the case that nobody does. */
-  readonly #unawaited = new Map<unknown, () => unknown>();
-  /** The raw queries that have not run yet. */
-  readonly #lazyQueries = new Set<RawQuery>();
-  /** The results of raw queries that ran before they were awaited, oldest first. */
-  readonly #eagerResults = new Map<unknown, Invocation>();
-  readonly #misjudged: Invocation[] = [];
+  readonly #unawaited = new Map<unknown, Obligation>();
+  /** The invocations whose `eagerResults` may still prove to be out of order. */
+  readonly #eagerInvocations = new Set<Invocation>();
   #invocation: Invocation | null = null;
-  #isAbandoned = false;
+  #styleError: unknown;
 
-  constructor(sql: Sql, asyncBySource: ReadonlyMap<string, boolean>, returnedQueries: ReturnedQueries) {
+  constructor(sql: Sql) {
     this.#sql = sql;
-    this.#asyncBySource = asyncBySource;
-    this.#returnedQueries = returnedQueries;
   }
 
-  /** Calls the callback of the transaction, or of a nested one. */
-  call(callback: Callback, ...args: unknown[]): unknown {
-    const outer = this.#invocation;
-    const { isCallbackStarting } = this.#returnedQueries;
-    this.#invocation = null;
-    this.#returnedQueries.isCallbackStarting = true;
-    try {
-      return types.isAsyncFunction(callback) ? callback(...(args as never[])) : this.#observe(callback, args);
-    } finally {
-      this.#invocation = outer;
-      this.#returnedQueries.isCallbackStarting = isCallbackStarting;
-    }
+  async run(callback: () => unknown, isAsync: boolean): Promise<unknown> {
+    if (!isAsync) this.#sql.prepare(`savepoint ${this.#savepoints.current.name}`).run();
+    const [outcome] = await Promise.allSettled([(async () => await this.#call(callback, isAsync))()]);
+    if (this.#styleError !== undefined) throw this.#styleError;
+    if (outcome.status === 'fulfilled') finishTransaction(this.#savepoints);
+    // Unawaited promises settle meanwhile, so that their errors are known.
+    if (this.#unawaited.size > 0) await new Promise<void>(afterMicrotasks);
+    this.#dropAbandoned();
+    for (const { isLazyQuery, createError } of this.#unawaited.values()) if (!isLazyQuery) throw createError();
+    if (outcome.status === 'rejected') throw outcome.reason;
+    for (const { createError } of this.#unawaited.values()) throw createError();
+    return outcome.value;
   }
 
   query(text: string, values: SQLInputValue[], map: (result: StatementResult) => unknown, log: () => void): unknown {
-    if (this.#isAsync()) this.#onReordered();
+    const { isBlocked } = this.#savepoints;
+    if (this.#isAsync() && !isBlocked) this.#onReordered();
     // The style is fixed by now, so the logger may create promises.
     log();
-    const isPlain = this.#returnedQueries.countQuery();
     const subject = `this query: ${text}`;
-    if (this.#isAbandoned || this.#savepoints.isBlocked)
-      return this.#requireAwait(subject, this.#savepoints.execute(text, values).then(map));
+    if (isBlocked) return this.#requireAwait(subject, this.#savepoints.execute(text, values).then(map));
     let value: unknown;
     try {
       value = map(this.#execute(text, values));
@@ -125,107 +90,123 @@ export class Attempt {
     }
     if (canMakeAwaitable(value)) return this.#toAwaitable(value);
     this.#dependOnStyle();
-    if (!this.#isAsync() || isPlain) return value;
-    const promise = Promise.resolve(value);
-    return this.#requireAwait(subject, promise, { prepareUse: this.#returnedQueries.track(() => promise) });
+    return this.#isAsync() ? this.#requireAwait(subject, Promise.resolve(value)) : value;
   }
 
   /** Synchronous drivers run raw SQL at once, and asynchronous ones when it is awaited. */
   rawQuery(lazy: RawQuery, runNow: () => unknown): unknown {
-    if (!this.#isAsync()) {
+    const invocation = this.#invocation;
+    if (invocation !== null && !this.#isAsync()) {
       const result = runNow();
-      this.#eagerResults.set(result, this.#invocation as Invocation);
+      invocation.eagerResults.add(result);
+      this.#eagerInvocations.add(invocation);
       return result;
     }
     this.#dependOnStyle();
-    if (this.#returnedQueries.isNextPlain) return runNow();
-    this.#returnedQueries.countQuery();
-    this.#lazyQueries.add(lazy);
+    this.#oblige(lazy, () => missingAwaitError(`never ran this query: ${lazy.getQuery().sql}`), true);
     let isRead = false;
     const getSQL = lazy.getSQL.bind(lazy);
     // Drizzle calls `getSQL` for a subquery, after it has looked for properties that the query lacks.
     lazy.getSQL = () => {
-      this.#lazyQueries.delete(lazy);
+      this.#unawaited.delete(lazy);
       return getSQL();
     };
     lazy.execute = async () => {
-      if (this.#lazyQueries.delete(lazy) && isRead)
-        this.#unawaited.set(lazy, () => missingAwaitError(`needs the result of this query: ${lazy.getQuery().sql}`));
-      // Drizzle's own method has no `await`, so it would count as a callback that returns its query.
+      if (this.#unawaited.delete(lazy) && isRead)
+        this.#oblige({}, () => missingAwaitError(`needs the result of this query: ${lazy.getQuery().sql}`));
       return await runNow();
     };
-    const prepareUse = this.#returnedQueries.track(() => lazy.execute(), { isLazy: true });
-    return observePromise({ onColumnRead: () => (isRead = true), prepareUse }, lazy);
+    return observePromise({ onColumnRead: () => (isRead = true), getPromise: () => lazy.execute() }, lazy);
   }
 
   /** Runs a nested transaction. If it throws, only its own changes are undone. */
-  nest(callback: Callback, tx: unknown): unknown {
+  nest<Tx>(callback: (tx: Tx) => unknown, tx: Tx): unknown {
     // The style must be fixed before the savepoint creates promises.
     const isAsync = this.#isAsync();
     const returned: unknown[] = [];
-    const ended = ignoreRejection(this.#savepoints.run(() => (returned[0] = this.call(callback, tx))));
+    const call = (): unknown => (returned[0] = this.#call(() => callback(tx), types.isAsyncFunction(callback)));
+    const ended = ignoreRejection(this.#savepoints.run(call));
     const hasEnded = returned.length > 0 && !isThenable(returned[0]);
-    const isPlain = this.#returnedQueries.countQuery();
     if (hasEnded) {
       this.#dependOnStyle();
-      if (!isAsync || isPlain) return returned[0];
+      if (!isAsync) return returned[0];
     }
-    const hasNoResult = PROCEDURE.test(String(callback));
-    const prepareUse = hasEnded && !hasNoResult ? this.#returnedQueries.track(() => ended) : undefined;
-    return this.#requireAwait('a nested transaction', ended, { hasNoResult, prepareUse });
+    const handle = this.#requireAwait('a nested transaction', ended);
+    // Without a result, there is nothing to await. Reading a column of it right away is still a mistake.
+    if (hasEnded && returned[0] === undefined) queueMicrotask(() => this.#unawaited.delete(handle));
+    return handle;
   }
 
-  /** Returns the first invocation that depended on a wrong assumption. */
-  abandonIfMisjudged(): Invocation | undefined {
-    const misjudged = this.#misjudged.find(({ dependsOnStyle }) => dependsOnStyle);
-    this.#isAbandoned = misjudged !== undefined;
-    return misjudged;
+  /** Calls the callback of the transaction or of a nested one, and repeats it if its style was misjudged. */
+  #call(callback: () => unknown, isAsync: boolean): unknown {
+    if (isAsync) return this.#within(null, callback);
+    const first = this.#observe(callback, undefined);
+    const conclude = (): unknown => {
+      this.#eagerInvocations.delete(first);
+      return isMisjudged(first) ? this.#repeat(callback, first) : unwrap(first);
+    };
+    if (isMisjudged(first) || !first.provedAsync || first.eagerResults.size === 0) return conclude();
+    // Raw SQL that ran early did no harm if it is now awaited in the same order.
+    const value = Promise.resolve(first.outcome.value);
+    first.outcome = { value };
+    return Promise.race([value, new Promise<void>((resolve) => (first.onReordered = resolve))]).then(
+      conclude,
+      conclude,
+    );
   }
 
-  abandonIfInDoubt(outcome: PromiseSettledResult<unknown>): boolean {
-    this.#isAbandoned = this.#returnedQueries.resolveDoubt(outcome);
-    return this.#isAbandoned;
+  #repeat(callback: () => unknown, first: Invocation): unknown {
+    discard(first);
+    return this.#savepoints.restart(() => {
+      this.#dropAbandoned();
+      const second = this.#observe(callback, first.provedAsync);
+      if (!isMisjudged(second)) return unwrap(second);
+      // Neither style fits. The error may be a result of that, so no outer callback may catch it and go on.
+      this.#styleError ??= first.outcome.error ?? missingAwaitError('mixes promises with synchronous code');
+      discard(second);
+      throw this.#styleError;
+    });
   }
 
-  async finish(outcome: PromiseSettledResult<unknown>): Promise<unknown> {
-    if (outcome.status === 'fulfilled') finishTransaction(this.#savepoints);
-    // Unawaited promises settle meanwhile, so that their errors are known.
-    if (this.#unawaited.size > 0) await new Promise<void>(afterMicrotasks);
-    for (const createError of this.#unawaited.values()) throw createError();
-    if (outcome.status === 'rejected') throw outcome.reason;
-    for (const query of this.#lazyQueries) throw missingAwaitError(`never ran this query: ${query.getQuery().sql}`);
-    return outcome.value;
-  }
-
-  #observe(callback: Callback, args: unknown[]): unknown {
-    const source = String(callback);
-    const assumesAsync = this.#asyncBySource.get(source) ?? (CHAINED_RESULT.test(source) || undefined);
+  #observe(callback: () => unknown, assumesAsync: boolean | undefined): Invocation {
+    const pendingPromises = new Set<Promise<unknown>>();
     const invocation: Invocation = {
-      callback,
+      pendingPromises,
+      eagerResults: new Set(),
       assumesAsync,
-      pendingPromises: 0,
       provedAsync: false,
       dependsOnStyle: false,
+      outcome: {},
     };
-    this.#invocation = invocation;
-    const stopCounting = promiseHooks.createHook({
-      init: () => invocation.pendingPromises++,
-      settled: () => invocation.pendingPromises--,
+    const stopTracking = promiseHooks.createHook({
+      // A promise with a parent comes from `then` or `await`, not from the call of an `async` function.
+      init: (promise, parent) => parent === undefined && pendingPromises.add(promise),
+      settled: (promise) => pendingPromises.delete(promise),
     });
     try {
-      const result = callback(...(args as never[])) as object;
-      if (this.#awaitableResults.has(result)) return copyPlain(result);
+      const result = this.#within(invocation, callback) as object;
+      const value = this.#awaitableResults.has(result) ? copyPlain(result) : result;
       // Both styles may return a query.
-      invocation.provedAsync ||= isThenable(result) && !this.#unawaited.has(result) && !('getSQL' in result);
-      return result;
+      invocation.provedAsync ||= isThenable(value) && !this.#unawaited.has(value) && !('getSQL' in value);
+      invocation.outcome = { value };
     } catch (error) {
       // This is how `.then` fails on a missing row.
-      invocation.provedAsync ||= error instanceof TypeError && invocation.assumesAsync === false;
-      this.#onReordered();
-      throw error;
+      const isTypeError = error instanceof TypeError || Object(error).cause instanceof TypeError;
+      invocation.provedAsync ||= isTypeError && invocation.assumesAsync === false;
+      invocation.dependsOnStyle ||= invocation.eagerResults.size > 0;
+      invocation.outcome = { error };
+    }
+    stopTracking();
+    return invocation;
+  }
+
+  #within(invocation: Invocation | null, callback: () => unknown): unknown {
+    const outer = this.#invocation;
+    this.#invocation = invocation;
+    try {
+      return callback();
     } finally {
-      stopCounting();
-      if (invocation.provedAsync !== invocation.assumesAsync) this.#misjudged.push(invocation);
+      this.#invocation = outer;
     }
   }
 
@@ -235,7 +216,7 @@ export class Attempt {
 
   #isAsync(): boolean {
     const invocation = this.#invocation;
-    return invocation === null || (invocation.assumesAsync ??= invocation.pendingPromises > 0);
+    return invocation === null || (invocation.assumesAsync ??= invocation.pendingPromises.size > 0);
   }
 
   #dependOnStyle(): void {
@@ -244,14 +225,20 @@ export class Attempt {
 
   /** Notes that an asynchronous driver would not yet have run the eager queries. */
   #onReordered(): void {
-    for (const invocation of this.#eagerResults.values()) invocation.dependsOnStyle = true;
-    this.#eagerResults.clear();
+    for (const invocation of this.#eagerInvocations) {
+      if (invocation.eagerResults.size === 0) continue;
+      invocation.dependsOnStyle = true;
+      invocation.onReordered?.();
+    }
+    this.#eagerInvocations.clear();
   }
 
   #onAwaited(result: unknown): void {
     if (this.#unawaited.delete(result) && this.#invocation?.assumesAsync) this.#invocation.provedAsync = true;
-    const [oldest] = this.#eagerResults.keys();
-    if (this.#eagerResults.delete(result) && result !== oldest) this.#onReordered();
+    for (const { eagerResults } of this.#eagerInvocations) {
+      const [oldest] = eagerResults;
+      if (eagerResults.delete(result) && result !== oldest) this.#onReordered();
+    }
   }
 
   #toAwaitable(result: object): object {
@@ -262,31 +249,45 @@ export class Attempt {
     });
   }
 
-  #requireAwait(
-    subject: string,
-    promise: Promise<unknown>,
-    { hasNoResult = false, prepareUse = () => () => promise }: AwaitOptions = {},
-  ): object {
+  #requireAwait(subject: string, promise: Promise<unknown>): object {
     const createError = (): Error => missingAwaitError(`needs the result of ${subject}`);
     if (this.#unawaited.size >= MAX_UNAWAITED) throw createError();
     const handle = observePromise({
       // Reading a column of a promise is a mistake that no later `await` makes good.
-      onColumnRead: (name) => this.#unawaited.has(handle) && this.#unawaited.set(name, createError),
-      prepareUse: () => {
-        const use = prepareUse();
-        return (isReturned) => {
-          this.#onAwaited(handle);
-          return use(isReturned);
-        };
+      onColumnRead: () => this.#unawaited.has(handle) && this.#oblige(promise, createError),
+      getPromise: () => {
+        this.#onAwaited(handle);
+        return promise;
       },
     });
-    this.#unawaited.set(handle, createError);
-    promise.then(
-      () => hasNoResult && this.#unawaited.delete(handle),
-      (error: unknown) => this.#unawaited.has(handle) && this.#unawaited.set(handle, () => explainUncaught(error)),
-    );
+    const obligation = this.#oblige(handle, createError);
+    promise.catch((error: unknown) => (obligation.createError = () => explainUncaught(error)));
     return handle;
   }
+
+  #oblige(key: object, createError: () => unknown, isLazyQuery = false): Obligation {
+    const obligation = { savepoint: this.#savepoints.current, createError, isLazyQuery };
+    this.#unawaited.set(key, obligation);
+    return obligation;
+  }
+
+  #dropAbandoned(): void {
+    for (const [key, { savepoint }] of this.#unawaited) if (savepoint.isAbandoned) this.#unawaited.delete(key);
+  }
+}
+
+function isMisjudged({ dependsOnStyle, provedAsync, assumesAsync }: Invocation): boolean {
+  return dependsOnStyle && provedAsync !== assumesAsync;
+}
+
+function discard({ outcome: { value } }: Invocation): void {
+  // The native method starts no lazy query.
+  if (types.isPromise(value)) void Promise.prototype.then.call(value, undefined, () => undefined);
+}
+
+function unwrap({ outcome }: Invocation): unknown {
+  if ('error' in outcome) throw outcome.error;
+  return outcome.value;
 }
 
 /** The error keeps its class and code, because a synchronous driver throws the same one if nothing catches it. */

@@ -1,4 +1,5 @@
 /** @packageDocumentation Drizzle ORM on a replicated SQLite database. Needs the package `drizzle-orm`. */
+import { types } from 'node:util';
 import {
   DefaultLogger,
   type DrizzleConfig,
@@ -28,7 +29,7 @@ import { MIGRATE_FOLDER, RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { requireColumnSupport } from '../sql/requirements.ts';
 import { decodeValue, encodeValue } from '../write/call.ts';
 import { assertOutsideTransaction } from '../write/nesting.ts';
-import { type Attempt, runAttempts } from './drizzle-attempt.ts';
+import { Attempt } from './drizzle-attempt.ts';
 import {
   DrizzleTransaction,
   interceptRawQueries,
@@ -183,11 +184,10 @@ function withAttempts<Tables extends Schema, Args extends unknown[], Result>(
 ): (sql: Sql, ...args: Args) => Promise<Awaited<Result>> {
   checkArgument(FUNCTION, run, 'run');
   return async (sql, ...args): Promise<Awaited<Result>> => {
-    // An attempt may change its arguments.
-    const copyArgs = (): unknown[] => (args.length === 0 ? args : (decodeValue(encodeValue(args)) as Args));
-    const result = await runAttempts(sql, (attempt) =>
-      attempt.call(run as never, new DrizzleTransaction(attempt, settings), ...copyArgs()),
-    );
-    return result as Awaited<Result>;
+    const attempt = new Attempt(sql);
+    const tx = new DrizzleTransaction(attempt, settings);
+    // A run that is repeated may have changed its arguments.
+    const copyArgs = (): Args => (args.length === 0 ? args : (decodeValue(encodeValue(args)) as Args));
+    return (await attempt.run(() => run(tx, ...copyArgs()), types.isAsyncFunction(run))) as Awaited<Result>;
   };
 }

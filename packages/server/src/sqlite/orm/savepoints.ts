@@ -6,11 +6,6 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { ignoreRejection, isThenable } from '../../embed/state-machine/callbacks.ts';
 import type { Executor } from './executor.ts';
 
-/** Savepoints can share a name, because SQLite uses the innermost one. */
-const SAVEPOINT = 'polder_nested';
-const COMMIT = [`release ${SAVEPOINT}`];
-const ROLL_BACK = [`rollback to ${SAVEPOINT}`, ...COMMIT];
-
 /** A nested transaction that has no callback. */
 export interface OpenSavepoint {
   readonly execute: Executor;
@@ -21,16 +16,32 @@ export interface OpenSavepoint {
 /** The transaction itself, or a savepoint in it. */
 class NestingLevel {
   readonly parent: NestingLevel | null;
+  readonly depth: number;
   isOpen = true;
+  /** The level that took this one's place in a restart. */
+  replacement: NestingLevel | null = null;
   #pendingCount = 0;
   #queueTail: Promise<unknown> = Promise.resolve();
 
   constructor(parent: NestingLevel | null) {
     this.parent = parent;
+    this.depth = parent === null ? 0 : parent.depth + 1;
+  }
+
+  get name(): string {
+    return `polder_nested_${this.depth}`;
+  }
+
+  get latest(): NestingLevel {
+    return this.replacement ?? this;
+  }
+
+  get isAbandoned(): boolean {
+    return this.replacement !== null || this.parent?.isAbandoned === true;
   }
 
   get isIdle(): boolean {
-    return this.#pendingCount === 0;
+    return this.#pendingCount === 0 && !this.isAbandoned;
   }
 
   /**
@@ -48,7 +59,8 @@ class NestingLevel {
       if (isQueued) this.#pendingCount--;
       isQueued = false;
     };
-    const result = this.#pendingCount++ === 0 ? work(leaveQueue) : this.#queueTail.then(() => work(leaveQueue));
+    const start = (): Promise<Value> => (this.isAbandoned ? new Promise(() => undefined) : work(leaveQueue));
+    const result = this.#pendingCount++ === 0 ? start() : this.#queueTail.then(start);
     this.#queueTail = result.then(leaveQueue, leaveQueue);
     return result;
   }
@@ -74,7 +86,7 @@ export class Savepoints {
   }
 
   get hasOpenSavepoint(): boolean {
-    return !this.#root.isIdle;
+    return !this.#root.latest.isIdle;
   }
 
   /**
@@ -85,11 +97,11 @@ export class Savepoints {
     const parent = this.#currentLevel();
     const level = new NestingLevel(parent);
     return parent.enqueue(async (leaveQueue): Promise<Awaited<Result>> => {
-      const begun = ignoreRejection(this.#execute(`savepoint ${SAVEPOINT}`, []));
-      const end = (statements: readonly string[]): Promise<unknown> => {
-        level.isOpen = false;
-        return level.runStatements(() => {
-          const results = statements.map((text) => this.#execute(text, []));
+      const begun = ignoreRejection(this.#execute(`savepoint ${level.name}`, []));
+      const end = (...commands: string[]): Promise<unknown> => {
+        level.latest.isOpen = false;
+        return level.latest.runStatements(() => {
+          const results = commands.map((command) => this.#execute(`${command} ${level.name}`, []));
           leaveQueue();
           return Promise.all([begun, ...results]);
         });
@@ -99,12 +111,27 @@ export class Savepoints {
         result = currentSavepoint.run({ owner: this, level }, () => startIfLazy(body()));
         if (isThenable(result)) result = await result;
       } catch (error) {
-        await end(ROLL_BACK);
+        await end('rollback to', 'release');
         throw error;
       }
-      await end(COMMIT);
+      await end('release');
       return result as Awaited<Result>;
     });
+  }
+
+  /** The calling code's savepoint. That of the transaction itself exists only if the caller has created it. */
+  get current(): Pick<NestingLevel, 'name' | 'isAbandoned'> {
+    return this.#currentLevel();
+  }
+
+  /** Undoes the work in the current savepoint, and runs `body` in its place. What that work left running never continues. */
+  restart(body: () => unknown): unknown {
+    const old = this.#currentLevel();
+    if (old.isAbandoned) return new Promise(() => undefined);
+    // This fails only if the whole transaction has ended.
+    void ignoreRejection(this.#execute(`rollback to ${old.name}`, []));
+    old.replacement = new NestingLevel(old.parent);
+    return currentSavepoint.run({ owner: this, level: old.replacement }, () => startIfLazy(body()));
   }
 
   /** Opens a savepoint. Only the statements that go through the result belong to it. */
