@@ -1,4 +1,4 @@
-/** Recognizes the files that undo a migration. Such a file is skipped only beside the file that it undoes. */
+/** Recognizes the files that undo a migration. */
 
 /** Each pattern matches a down file. Its replacements give the keys that the up file may have. */
 const TWINS: readonly (readonly [down: RegExp, ...up: string[]])[] = [
@@ -14,8 +14,10 @@ const TWINS: readonly (readonly [down: RegExp, ...up: string[]])[] = [
   [/^u(\d[\d._]*?)__.*/, 'v$1'],
 ];
 const VERSION_KEY = /^(\d+)_.*(\.up)\.sql$|^(\d+\.do)\..*|^(v\d[\d._]*?)__.*/;
-/** A name that some tool would not run on the way up. `3_scale_down.sql` is an ordinary name. */
-const DOWN_NAME = /(?:^|\.)(?:down|undo|rollback|revert)\.|^u\d[\d._]*__/i;
+/** A name that never runs, even without its twin. `3_scale_down.sql` is an ordinary name. */
+const DOWN_NAME = /(?:^|\.)(?:down(?:\.\d+)?|rollback)\.sql$|\.undo\.|^u[\d._]+__/i;
+/** Such names that refinery, Postgrator or golang-migrate would run, and the numbered parts of Ragtime. */
+const DISPUTED_NAME = /^u\d[\d._]*__|^\d+\.do\.|\.up\.sql$|\.down\.\d+\.sql$/i;
 const DOWN_WORD = /(?<![a-z])(?:down(?:grade)?|undo|rollback|revert|reverse|backward)(?![a-z])/i;
 
 /** Returns a test for whether a path is the down twin of one of `upPaths`. */
@@ -29,9 +31,18 @@ export function createTwinTest(upPaths: readonly string[]): (path: string) => bo
   };
 }
 
-/** Whether the name has the form of a down file, or says "down" and shares its number with another of `names`. */
+export function hasDownName(name: string): boolean {
+  return DOWN_NAME.test(name);
+}
+
+/** Whether the tools disagree about a file that has a down name, but no twin. */
+export function isDisputed(name: string): boolean {
+  return DISPUTED_NAME.test(name);
+}
+
+/** Whether the name says "down", and has the form of a down file or shares its number with another of `names`. */
 export function mayBeDownFile(name: string, names: readonly string[]): boolean {
-  if (DOWN_NAME.test(name)) return true;
+  if (/(?:^|\.)(?:down|undo|rollback|revert)\./i.test(name)) return true;
   if (!DOWN_WORD.test(name) || /\.up\.sql$/i.test(name)) return false;
   const numberOf = (text: string): string | undefined => /\d+(?:[._-]\d+)*/.exec(text)?.[0];
   return names.some((other) => other !== name && numberOf(other) === numberOf(name));

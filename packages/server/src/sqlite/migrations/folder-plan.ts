@@ -6,8 +6,9 @@ import { quoteName } from '../sql/database.ts';
 import { hashSql, hasTable, type MigrationRecord } from '../sql/internal-tables.ts';
 import { leadingWords, splitStatements } from '../sql/tokens.ts';
 import { type FolderMigration, readFolder, type Unsupported } from './folder.ts';
-import { type Migration, type MigrationPlan, planMigrations } from './migration.ts';
+import { type MigrationPlan, type MigrationWarning, planMigrations } from './migration.ts';
 import { assertNoOtherHistory } from './other-tools-history.ts';
+import { assertOwnHistory } from './second-history.ts';
 
 export const DRIZZLE_TABLE = '__drizzle_migrations';
 /** Releases up to 0.4.0 passed over numbered files in silence, and those up to 0.5.0 over stray SQL files. */
@@ -28,6 +29,7 @@ export async function planFolder(
   drizzleTable?: string,
 ): Promise<MigrationPlan> {
   const { migrations: files, ignored } = await readFolder(folder);
+  baseline &&= files.find(({ formerName }) => formerName === baseline)?.name ?? baseline;
   const isDrizzle = drizzleTable !== undefined;
   const table = drizzleTable ?? DRIZZLE_TABLE;
   if (isDrizzle && !files.every(({ when }) => Number.isSafeInteger(when))) {
@@ -37,29 +39,30 @@ export async function planFolder(
   const migrations = planMigrations(files, baseline || undefined).map((planned, index) => {
     const file = files[index] as FolderMigration;
     const recordingSql = prependRecord(file, table);
-    const source = planned.source && toSource(file, isDrizzle ? recordingSql : file.sql);
+    const source = planned.source && { name: file.name, sql: isDrizzle ? recordingSql : file.sql };
     // A journal lists its files, so none is unsupported.
     const extraRecords =
       file.when === undefined ? UNSUPPORTED_KINDS.map((kind) => toCheckedRecord(kind, file.name)) : [];
     // An earlier release may have run a stray file, under the name without its suffix.
     const aliases = [file.name, ...(file.unsupported === 'stray' ? [file.name.replace(/(?:\.up)?\.sql$/i, '')] : [])];
+    if (file.formerName !== undefined) aliases.push(file.formerName);
     // 0.3.0 recorded the digest of the longer text.
     return {
       ...planned,
       aliases,
       isUnread: file.unsupported !== undefined,
+      refusal: file.refusal,
+      doubt: file.doubt,
       source,
       extraRecords,
-      formerDigest: hashSql(recordingSql),
+      formerDigest: hashSql(file.formerName === undefined ? recordingSql : `-- ${file.formerName}`),
     };
   });
   return {
-    migrations,
+    // A skipped file was listed only because a baseline may name it.
+    migrations: migrations.filter(({ isUnread, refusal }) => !isUnread || refusal !== undefined),
     isList: true,
-    warnings: ignored.map((path) => ({
-      code: 'MigrationSkipped',
-      message: `The file ${JSON.stringify(path)} does not run, because the tool of its folder leaves it out. Make it a migration, or move it out of the folder.`,
-    })),
+    warnings: ignored.length === 0 ? [] : [toSkippedWarning(ignored)],
     findPassedOver: (isRecorded) =>
       new Set(UNSUPPORTED_KINDS.flatMap((kind) => findPassedOver(kind, files, isRecorded))),
     findAppliedElsewhere(database, isRecorded) {
@@ -70,7 +73,13 @@ export async function planFolder(
       const names = files.map(({ name }) => name);
       const isKnown = applied.size > 0 || (isDrizzle && orphanRows.length > 0) || names.some(isRecorded);
       if (baseline === undefined && !isKnown) assertNoOtherHistory(database, names);
-      assertClearOrder(files.slice(Math.max(0, baselineIndex)).filter(({ name }) => !isRecorded(name)));
+      if (isDrizzle)
+        assertOwnHistory(
+          database,
+          'drizzle',
+          table,
+          names.slice(baselineIndex + 1).filter((name) => !applied.has(name)),
+        );
       const doubtful = findOvertaken(files, applied, isRecorded).filter((file) => files.indexOf(file) > baselineIndex);
       const isConfirmed = baseline !== undefined && doubtful[0] === files[baselineIndex + 1];
       if (doubtful.length > 0 && !isConfirmed)
@@ -83,10 +92,9 @@ export async function planFolder(
   };
 }
 
-/** A refused file fails only if it is due, so that a database that already has it still starts. */
-function toSource({ name, refusal }: FolderMigration, sql: string): Migration {
-  if (refusal === undefined) return { name, sql };
-  return { name, run: () => Promise.reject(new PolderError('MigrationRefused', refusal)) };
+function toSkippedWarning(paths: readonly string[]): MigrationWarning {
+  const problem = `These files do not run, because the layout of their folder leaves them out: ${JSON.stringify(paths)}`;
+  return { code: 'MigrationSkipped', message: `${problem}. Make them migrations, or move them out of the folder.` };
 }
 
 /**
@@ -118,17 +126,6 @@ function findPassedOver(
     .filter((file, index) => file.unsupported === kind && isPassed(file, index))
     .map(({ name }) => name)
     .filter((name) => kind !== 'stray' || FORMERLY_SKIPPED.test(name));
-}
-
-function assertClearOrder(pending: readonly FolderMigration[]): void {
-  const file = pending.find(({ rival }) => rival !== undefined);
-  if (file === undefined) return;
-  const problem = `The migrations ${JSON.stringify(file.name)} and ${JSON.stringify(file.rival)} could be meant in either order. Nothing was changed`;
-  throw new OperationError(
-    'MigrationRefused',
-    'notApplied',
-    `${problem}. Begin their names with different numbers of the same length, or remove one that must not run.`,
-  );
 }
 
 /** The record comes first, because a comment at the end of the file could swallow it. */

@@ -4,7 +4,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { basename, dirname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { decodeText, PolderError } from '@polder/core';
-import { createTwinTest, mayBeDownFile } from './down-files.ts';
+import { createTwinTest, hasDownName, isDisputed, mayBeDownFile } from './down-files.ts';
 import { compareNaturally, compareText, compareVersions, isOrderClear } from './order.ts';
 import { findUpSection, type UpSection } from './sections.ts';
 import { checkFile, findTool, type SqlFile } from './tools.ts';
@@ -14,10 +14,10 @@ export interface FolderMigration extends UpSection {
   readonly name: string;
   /** The timestamp in drizzle-kit's journal. */
   readonly when?: number | undefined;
-  /** Set for an entry that cannot run. It has a `refusal`, and `name` has its suffix. */
+  /** Set for an entry that cannot run. `name` has its suffix. Without a `refusal`, it is skipped. */
   readonly unsupported?: Unsupported | undefined;
-  /** The next migration, if it could as well be meant to run before this one. */
-  readonly rival?: string | undefined;
+  /** Set if 0.6.0 took the file for a down file. Its baselines have this name. */
+  readonly formerName?: string | undefined;
 }
 
 /** A `numbered` file or folder has no SQL to run, and a `stray` SQL file is outside the layout. */
@@ -25,7 +25,7 @@ export type Unsupported = 'numbered' | 'stray';
 
 interface Folder {
   readonly migrations: FolderMigration[];
-  /** The SQL files that the folder's tool is known to leave out. */
+  /** The SQL files that are neither run nor refused, and are no down twins. */
   readonly ignored: string[];
 }
 
@@ -93,11 +93,16 @@ export async function readFolder(location: string | URL): Promise<Folder> {
   const { ignored = [], stray = [] } = Object.groupBy(others, (path) =>
     layout === 'journal' || isPrisma || (tool?.skipsSubfolders && path.includes('/')) ? 'ignored' : 'stray',
   );
+  const isSkipped = (path: string): boolean =>
+    !(path.includes('/') ? tool?.filesInSubfolders?.test(basename(path)) : isDisputed(path));
 
   const all = [
     ...parsed,
     ...numbered.map((name) => toUnsupported(name, 'numbered', layout)),
-    ...stray.map((path) => toUnsupported(path, 'stray', layout)),
+    ...stray.map((path) => ({
+      ...toUnsupported(path, 'stray', layout),
+      ...(isSkipped(path) && { refusal: undefined }),
+    })),
   ];
   // The sort is stable, so natural order decides where the tool has no order of its own.
   const compare = layout === 'migration.sql' ? compareText : compareNaturally;
@@ -109,21 +114,32 @@ export async function readFolder(location: string | URL): Promise<Folder> {
     isPrisma ||
     tool?.compare !== undefined ||
     (tool !== undefined && compareVersions(first, second, /^\d+/) < 0) ||
-    (isOrderClear(first, second) && !areDialects(first, second));
-  const migrations = all.map((file, index) => {
-    const { name, when, sql, unsupported, refusal = checkFile(tool, file, all) } = file;
-    const next = all[index + 1];
-    const rival =
-      next === undefined || unsupported || next.unsupported || isSettled(name, next.name) ? undefined : next.name;
-    return { name, when, sql, unsupported, refusal, rival };
+    isOrderClear(first, second);
+  const runnable = all.filter(({ unsupported }) => unsupported === undefined);
+  const fileNames = runnable.map(({ fileName }) => fileName);
+  const migrations = all.map((file): FolderMigration => {
+    const { name, fileName, when, sql, unsupported } = file;
+    if (unsupported !== undefined) return { name, sql, unsupported, refusal: file.refusal };
+    const next = runnable[runnable.indexOf(file) + 1]?.name;
+    const isFreeForm = layout === 'flat' && tool?.compare === undefined;
+    const refusal =
+      file.refusal ?? checkFile(tool, file, runnable) ?? (isFreeForm ? checkDialects(name, next) : undefined);
+    const formerName = layout === 'flat' && mayBeDownFile(fileName, fileNames) ? fileName : undefined;
+    let { doubt } = file;
+    if (formerName !== undefined)
+      doubt ??= 'its name suggests a down migration. If it is one, move it out of the folder.';
+    if (next !== undefined && !isSettled(name, next))
+      doubt ??= `${JSON.stringify(next)} could be meant to run first. Numbers of the same length make the order clear.`;
+    return { name, when, sql, refusal, doubt, formerName };
   });
-  return { migrations, ignored };
+  return { migrations, ignored: [...ignored, ...stray.filter(isSkipped)] };
 }
 
-/** Whether the names differ only in a last part such as `.postgres`, so that only one of them is meant to run. */
-function areDialects(first: string, second: string): boolean {
+/** Of names that differ only in a last part such as `.postgres`, Pop runs only one. */
+function checkDialects(name: string, next: string | undefined): string | undefined {
   const dialect = /\.(?:sqlite3?|postgres(?:ql)?|pg|mysql|mariadb|mssql|cockroach)$/i;
-  return first.replace(dialect, '') === second.replace(dialect, '');
+  if (name.replace(dialect, '') !== next?.replace(dialect, '')) return undefined;
+  return `${JSON.stringify(next)} is the same migration for another database. Keep only the one for SQLite.`;
 }
 
 async function parseFiles(folder: string, { layout, files }: Listing): Promise<(FolderMigration & SqlFile)[]> {
@@ -193,8 +209,7 @@ async function listMigrations(folder: string, names: readonly string[]): Promise
   const sqlNames = names.filter((name) => UP_SUFFIX.test(name));
   const isTwin = createTwinTest(sqlNames);
   const topLevelFiles = sqlNames
-    .filter((name) => !isTwin(name))
-    .filter((name, _, candidates) => !mayBeDownFile(name, candidates))
+    .filter((name) => !isTwin(name) && !hasDownName(name))
     .map((name) => ({ name: name.replace(UP_SUFFIX, ''), path: name }));
   const flat = { layout: 'flat', files: topLevelFiles } as const;
   const listings = [listNested('migration.sql'), listNested('up.sql'), flat];

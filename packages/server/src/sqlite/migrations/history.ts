@@ -41,7 +41,7 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
     const recordedDigest = findDigest(machine, migration);
     if (recordedDigest !== null) {
       if (source?.name !== name || migration.isUnread || ['', digest, formerDigest].includes(recordedDigest)) continue;
-      const message = `${subject} was edited after it ran, and does not run again. Add a new one instead.`;
+      const message = `${subject} was edited after it ran, and does not run again. Add a new one instead. If another list or folder has a migration of this name, rename this one.`;
       warnings.push({ code: 'MigrationEdited', message });
       continue;
     }
@@ -65,6 +65,17 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
     if (source === null || formerName !== undefined || elsewhere?.applied.has(name))
       records.push(...toRecords(migration));
     else migrations.push(migration);
+  }
+  // Only a migration that is due counts, so that a database that already has it still starts.
+  for (const { name, refusal, doubt } of migrations) {
+    const subject = `The migration ${JSON.stringify(name)}`;
+    if (refusal !== undefined)
+      throw new OperationError(
+        'MigrationRefused',
+        'notApplied',
+        `${subject} is refused: ${refusal} Nothing was changed.`,
+      );
+    if (doubt !== undefined) warnings.push({ code: 'MigrationUnclear', message: `${subject} runs, but ${doubt}` });
   }
   const vanishedFunctions = (vanishedByDigest.get('') ?? []).map(({ name }) => name);
   warnings.push(...checkFunctionNames(plan, migrations, vanishedFunctions, elsewhere?.applied ?? new Set()));

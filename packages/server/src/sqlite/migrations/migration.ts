@@ -4,6 +4,7 @@ import { PolderError } from '@polder/core';
 import type { CallOptions } from '../../host/calls.ts';
 import { digestToName, hashSql, type MigrationRecord } from '../sql/internal-tables.ts';
 import type { SQLInputValue, StatementOptions, StatementResult } from '../sql/types.ts';
+import type { UpSection } from './sections.ts';
 
 export type ExecuteStatement = (
   text: string,
@@ -39,7 +40,7 @@ export interface MigrateOptions extends CallOptions {
   readonly onProgress?: (progress: MigrationProgress) => void;
 }
 
-export interface PlannedMigration extends MigrationRecord {
+export interface PlannedMigration extends MigrationRecord, Pick<UpSection, 'refusal' | 'doubt'> {
   /** The names under which the migration may be recorded. */
   readonly aliases: readonly string[];
   /** Another digest under which the same SQL may be recorded. */

@@ -3,8 +3,10 @@ import { splitStatements, tokenize } from '../sql/tokens.ts';
 
 export interface UpSection {
   readonly sql: string;
-  /** Why the migration must not run, with the remedy. It continues the sentence "The migration NAME failed: ". */
+  /** Why the migration must not run, with the remedy. It continues the sentence "The migration NAME is refused: ". */
   readonly refusal?: string | undefined;
+  /** A warning, with the remedy. It continues the sentence "The migration NAME runs, but ". */
+  readonly doubt?: string | undefined;
 }
 
 export interface ParsedFile extends UpSection {
@@ -40,8 +42,11 @@ const REPEATABLE_MARKER = /^\+?migrate\b/i;
 /** A comment that says little more than "down", as the markers of unknown tools do. The last form is tern's. */
 const UNKNOWN_MARKER =
   /^\W*(?:(?:[+@!]\w+|\w+:|goose|migrate|migration|begin|to)[\W_]*)?(?:downs?|downgrade|roll ?back|undo|revert|reverse|backwards?)(?:\s+(?:migration|section|script|sql))?\W*$|^create above \/ drop below/i;
+/** The markers of micrate, tern, MyBatis, Play and Liquibase, and the misspelt ones of goose and dbmate. */
+const FOREIGN_MARKER =
+  /^\+\w+\s+down\b|^create above|^(?!\/\*)\W*(?:downs?|rollback|undo|(?:goose|migrate)\W*down)\W*$/i;
 
-/** Returns the SQL to run. No statement is left out unless an exact marker says so: any doubt is a refusal. */
+/** Returns the SQL to run. No statement is left out unless an exact marker says so. */
 export function findUpSection(sql: string, kind: FileKind): ParsedFile {
   const { comments, tokenCount } = findCommentLines(sql);
   const pattern = comments.some(({ text }) => TOOL_MARKER.test(text)) ? TOOL_MARKER : PLAIN_MARKER;
@@ -71,14 +76,20 @@ export function findUpSection(sql: string, kind: FileKind): ParsedFile {
   );
   if (kind === 'generated') return { sql: upSql, refusal: explainDoubt(doubtfulMarker, kind) };
   const upEnd = markers.find((comment) => directionOf(comment) === 'down')?.position ?? tokenCount;
-  const unknownMarker = candidates.find(
+  const lookalikes = candidates.filter(
     (comment) => pattern === PLAIN_MARKER && comment.position < upEnd && resemblesMarker(comment, kind),
   );
+  const hasDownMarker = markers.some((comment) => directionOf(comment) === 'down');
+  const foreignMarker = lookalikes.find(({ text }) =>
+    /^down\b/i.test(text)
+      ? !hasDownMarker || BARE_MARKER.test(marker ?? '')
+      : !hasDownMarker && FOREIGN_MARKER.test(text),
+  );
   const refusal =
-    explainDoubt(doubtfulMarker ?? unknownMarker, kind) ??
+    explainDoubt(doubtfulMarker ?? foreignMarker, kind) ??
     (kind === 'whole' && pattern === PLAIN_MARKER ? undefined : checkPreamble(preamble, marker)) ??
     checkRepeatedUp(markers.map(directionOf), marker);
-  return { sql: upSql, marker, refusal };
+  return { sql: upSql, marker, refusal, doubt: explainDoubt(lookalikes[0], kind) };
 }
 
 /** Without an up marker, "down" could be the last word of a wrapped sentence, or a heading. */

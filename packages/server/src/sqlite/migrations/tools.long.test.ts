@@ -87,11 +87,7 @@ it.each<[string, Files, RegExp]>([
     '-- +micrate Down',
     '-- //@UNDO',
     '-- !Downs',
-    '-- To roll back:',
     '-- Hosts that went\n-- down',
-    '-- === Down migration ===',
-    '/* rollback */',
-    '-- name: down',
     '---- create above / drop below ----',
     '-- Down migration',
     '-- Down migration is not possible',
@@ -104,11 +100,12 @@ it.each<[string, Files, RegExp]>([
     (header): [string, Files, RegExp] => ['1_a', { '1_a.sql': `${header}\n${log('a')}` }, /may begin a down/],
   ),
   ['1_a', { '1_a.up.sql': `${log('a')}-- Down\n${log('b')}` }, /would also run/],
-  ...['U2__b.sql', '2.do.rollback.sql', '2_b.down.sql', '1_a.down.1.sql', '1_down_a.sql', 'rollback_1.sql'].map(
-    (name): [string, Files, RegExp] => [name, { '1_a.sql': '', [name]: '' }, /not the twin/],
-  ),
-  ['later/2_b.sql', { '1_a.sql': '', 'later/2_b.sql': '' }, /top-level/],
-  ['1_a/data.sql', { '1_a/up.sql': '', '1_a/data.sql': '' }, /cannot run it/],
+  ...['U2__b.sql', '2.do.rollback.sql', '1_a.down.1.sql'].map((name): [string, Files, RegExp] => [
+    name,
+    { '1_a.sql': '', [name]: '' },
+    /not the twin/,
+  ]),
+  ['1_a.postgres', { '1_a.postgres.up.sql': '', '1_a.sqlite3.up.sql': '' }, /another database/],
 ])('refuses only %s of %j', async (name, files, refusal) => {
   const migrations = await readMigrations(writeFiles(files));
   expect(migrations.filter((migration) => migration.refusal !== undefined)).toMatchObject([
@@ -131,7 +128,7 @@ it.each<Files>([
   expect((await readMigrations(writeFiles(files))).flatMap(({ refusal }) => refusal ?? [])).toEqual([]);
 });
 
-it('stops at a numbered file that cannot run, on every start and wherever it is added', async () => {
+it('runs nothing beside a numbered file that cannot run, on every start and wherever it is added', async () => {
   const { db, readLog } = await start();
   const folder = writeFiles({ '1_a.sql': log('1'), '3_a.sql': log('3') });
   await db.migrateFolder(folder);
@@ -143,7 +140,7 @@ it('stops at a numbered file that cannot run, on every start and wherever it is 
   writeFiles({ '4_a.sql': log('4'), '5_a.go': '', '6_a.sql': log('6') }, folder);
   for (let count = 0; count < 2; count++)
     await expect(db.migrateFolder(folder)).rejects.toMatchObject(refusalOf('5_a.go'));
-  expect(await readLog()).toEqual(['1', '3', '4']);
+  expect(await readLog()).toEqual(['1', '3']);
 });
 
 it('a baseline covers the files that their tool has run', async () => {
@@ -206,7 +203,6 @@ it.each([
   ['1.5_a 1.25_b', false],
   ['1_a 1_B', false],
   ['02-01-2024_b 15-12-2023_a', false],
-  ['1_a.postgres.up 1_a.sqlite3.up', false],
   ['002_a 0010_b', false],
   ['2024-12-01_a 20240101_b', false],
   ['1_a 2_b 10_c seed', true],
@@ -216,17 +212,37 @@ it.each([
   ['20240301_c.up 20240101120000_b.up', true],
 ])('the order of %s is clear: %s', async (names, isClear) => {
   const folder = writeFiles(Object.fromEntries(names.split(' ').map((name) => [`${name}.sql`, ''])));
-  expect((await readMigrations(folder)).every(({ rival }) => rival === undefined)).toBe(isClear);
+  expect((await readMigrations(folder)).every(({ doubt }) => doubt === undefined)).toBe(isClear);
 });
 
-it('runs nothing of a folder whose order is unclear, unless those migrations are applied', async () => {
-  const { db, readLog } = await start();
-  const folder = writeFiles({ '0_a.sql': log('0'), '1_a.sql': log('a'), '1_B.sql': log('B') });
-  await expect(db.migrateFolder(folder)).rejects.toMatchObject(refusalOf('1_B'));
-  await db.migrate({ name: '1_a', sql: log('a') });
-  await db.migrateFolder(folder);
-  expect(await readLog()).toEqual(['a', '0', 'B']);
+it.each<[Files, string]>([
+  [{ '1.2.0.sql': log('a'), '1.10.0.sql': log('b') }, 'MigrationUnclear'],
+  [{ '1_create.sql': log('a'), '1_undo_history.sql': log('b') }, 'MigrationUnclear'],
+  [{ '1.sql': `${log('a')}-- Revert\n${log('b')}` }, 'MigrationUnclear'],
+  [{ '1.sql': `${log('a')}/* rollback */\n${log('b')}` }, 'MigrationUnclear'],
+  [{ '1.sql': `-- Up\n${log('a')}-- Undo\n${log('b')}-- Down\n${log('x')}` }, 'MigrationUnclear'],
+  [{ '1.sql': log('a') + log('b'), 'seeds/dev.sql': log('x'), 'seeds/2.sql': log('x') }, 'MigrationSkipped'],
+  [{ 'V1__a.sql': log('a') + log('b'), 'seeds/dev.sql': log('x') }, 'MigrationSkipped'],
+  [{ '1.sql': log('a') + log('b'), '2.down.sql': log('x') }, 'MigrationSkipped'],
+  [{ '1/up.sql': log('a') + log('b'), '1/data.sql': log('x') }, 'MigrationSkipped'],
+])('runs %j as 0.5.0 did, with one warning', async (files, warning) => {
+  const { db, readLog, listWarnings } = await start();
+  await db.migrateFolder(writeFiles(files));
+  expect([await readLog(), listWarnings()]).toEqual([['a', 'b'], [warning]]);
 });
+
+it.each([undefined, '1_undo_a.sql'])(
+  'never runs a file that a baseline of 0.6.0 has covered (%s)',
+  async (baseline) => {
+    const { db, readLog, listWarnings } = await start();
+    await db.migrate([
+      { name: '1_a', sql: log('a') },
+      { name: '1_undo_a.sql', sql: '-- 1_undo_a.sql' },
+    ]);
+    await db.migrateFolder(writeFiles({ '1_a.sql': log('a'), '1_undo_a.sql': log('x') }), baseline ? { baseline } : {});
+    expect([await readLog(), listWarnings()]).toEqual([['a'], []]);
+  },
+);
 
 it('opens a folder that 0.5.0 has applied, with the SQL files that it skipped or ran by mistake', async () => {
   const { db, readLog, listWarnings } = await start();

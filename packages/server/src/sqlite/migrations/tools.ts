@@ -24,6 +24,8 @@ export interface Tool {
   readonly checkSql?: (sql: string) => string | undefined;
   /** Whether the tool is known to skip subfolders. */
   readonly skipsSubfolders?: boolean;
+  /** The files that the tool also runs from subfolders. */
+  readonly filesInSubfolders?: RegExp;
 }
 
 const TOOLS: readonly Tool[] = [
@@ -60,6 +62,7 @@ const TOOLS: readonly Tool[] = [
     example: 'V1__users.sql',
     compare: (a, b) => compareVersions(a, b, /(?<=^[UV])\d+(?:[._]\d+)*/),
     checkSql: checkPlaceholders,
+    filesInSubfolders: /^(?:V\d[\d._]*(?:__.*)?|R__.*)\.sql$/,
   },
   // node-pg-migrate, the `sqlite` package, golang-migrate and Postgrator, whose forms people also write by hand.
   {

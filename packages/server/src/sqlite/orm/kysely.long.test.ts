@@ -290,6 +290,17 @@ describe('transactions', () => {
     expect(await readNames(a)).toEqual([]);
   });
 
+  it('commits nothing of forEach(async …), even if its late queries catch their errors', async () => {
+    const [a] = await startWithTables();
+    const run = a.transaction().execute(async (tx) => {
+      ['x', 'y'].forEach(async (name) => {
+        for (const step of [1, 2, 3]) await addUser(tx, name + step).catch(() => {});
+      });
+    });
+    await expect(run).rejects.toMatchObject({ code: 'TransactionEnded' });
+    expect(await readNames(a)).toEqual([]);
+  });
+
   it('`orm.transaction` passes on the very result or error, and commits only with a result', async () => {
     const [a, b] = await startWithTables();
     const addAnd = (name: string, finish: () => unknown) =>

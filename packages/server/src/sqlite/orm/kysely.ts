@@ -13,6 +13,7 @@ import {
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { withTimeoutMs } from '../../base/duration.ts';
 import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
+import { assertOwnHistory } from '../migrations/second-history.ts';
 import { MIGRATE_LIST, RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { quoteName } from '../sql/database.ts';
 import { hasTable } from '../sql/internal-tables.ts';
@@ -74,7 +75,14 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
       return orm;
     };
     const runCallback = ({ execute }: Savepoints, callback: Callback<Tables>, plugins: KyselyPlugin[]) =>
-      create(new CallbackDialect(execute, readBigInts), plugins).transaction().execute(callback);
+      new Promise((resolve, reject) => {
+        // Kysely never learns of a success. It would refuse a late query itself, which then could not prevent the commit.
+        const runForEver: Callback<Tables> = async (tx) => {
+          resolve(await callback(tx));
+          return new Promise(() => undefined);
+        };
+        create(new CallbackDialect(execute, readBigInts), plugins).transaction().execute(runForEver).catch(reject);
+      });
     redirectTransactions(this, (callback, plugins) => {
       const run = toTransactionFunction(
         (savepoints) => savepoints,
@@ -148,7 +156,10 @@ export async function migrate<Tables>(
   await orm.$client[MIGRATE_LIST](list, options, {
     findAppliedElsewhere(database) {
       const rows = hasTable(database, migrationTableName) ? database.prepare(`select name from ${table}`).all() : [];
-      return { applied: new Set(rows.map(({ name }) => String(name))), isSquashed: false };
+      const applied = new Set(rows.map(({ name }) => String(name)));
+      const due = list.map(({ name }) => name).filter((name) => !applied.has(name) && name > (options.baseline ?? ''));
+      assertOwnHistory(database, 'kysely', migrationTableName, due);
+      return { applied, isSquashed: false };
     },
   });
 }
