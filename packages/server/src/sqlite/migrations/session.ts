@@ -13,6 +13,7 @@ import {
   UPDATE_SEQUENCE_SQL,
   unguardInternalTables,
 } from '../sql/internal-tables.ts';
+import { toBindings } from '../sql/parameters.ts';
 import { parseTransactionControl } from '../sql/rules.ts';
 import { leadingWords } from '../sql/tokens.ts';
 import type { BoundStatement, SQLOutputValue, Statement, StatementResult } from '../sql/types.ts';
@@ -59,11 +60,14 @@ export class MigrationSession {
   }
 
   execute(statement: BoundStatement): StatementResult {
-    const prepare = (text: string, { readBigInts = false }): Statement<SQLOutputValue[]> => {
+    const prepare = (text: string, { readBigInts = false }): Pick<Statement<SQLOutputValue[]>, 'all' | 'columns'> => {
       const prepared = this.#database.prepare(text);
       prepared.setReadBigInts(readBigInts);
       prepared.setReturnArrays(true);
-      return prepared as unknown as Statement<SQLOutputValue[]>;
+      return {
+        all: (...values) => prepared.all(...toBindings(text, values)) as unknown as SQLOutputValue[][],
+        columns: () => prepared.columns(),
+      };
     };
     this.#beforeStatement(statement.text);
     return executeStatement({ prepare }, statement);

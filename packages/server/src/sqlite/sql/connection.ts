@@ -4,7 +4,8 @@ import { asError } from '../../base/errors.ts';
 import { isInTransaction } from './database.ts';
 import { prepareCounterReset } from './internal-tables.ts';
 import { lateStatementError, returnedEarlyError } from './misuse.ts';
-import { adaptBindings, detectNodeDefects } from './node-defects.ts';
+import { detectNodeDefects } from './node-defects.ts';
+import { toBindings } from './parameters.ts';
 import { requireColumnSupport } from './requirements.ts';
 import { checkStatement, type SqlContext, type StatementKind } from './rules.ts';
 import { assertSingleStatement, splitStatements } from './tokens.ts';
@@ -101,13 +102,13 @@ export class ConnectionScope {
       }
     });
     return {
-      get: (...values) => this.#runInScope(() => this.#adaptRow(statement.get(...(adaptBindings(values) as [])))),
-      all: (...values) => this.#runInScope(() => this.#adaptRows(statement.all(...(adaptBindings(values) as [])))),
-      run: (...values) => this.#runInScope(() => this.#run(statement, adaptBindings(values) as [])),
+      get: (...values) => this.#runInScope(() => this.#adaptRow(statement.get(...toBindings(text, values)))),
+      all: (...values) => this.#runInScope(() => this.#adaptRows(statement.all(...toBindings(text, values)))),
+      run: (...values) => this.#runInScope(() => this.#run(statement, toBindings(text, values))),
       columns: () => this.#runInScope(() => withColumnSupport(statement).columns()),
       // Compile a separate statement, because another use of the cached statement would reset the iterator.
       iterate: (...values) =>
-        this.#runInScope(() => this.#iterate(this.#connection.compile(text, options), adaptBindings(values) as [])),
+        this.#runInScope(() => this.#iterate(this.#connection.compile(text, options), toBindings(text, values))),
     };
   }
 

@@ -1,9 +1,13 @@
-import { adaptBindings } from './node-defects.ts';
+import { NO_NAMED_VALUES } from './parameters.ts';
 import { assertSingleStatement, isRowWrite, isSelect } from './tokens.ts';
 import type { BoundStatement, SQLOutputValue, Statement, StatementOptions, StatementResult } from './types.ts';
 
+/** Its statements must pass their values through `toBindings`. */
 interface SqlConnection {
-  prepare(text: string, options: StatementOptions & { readonly returnArrays: true }): Statement<SQLOutputValue[]>;
+  prepare(
+    text: string,
+    options: StatementOptions & { readonly returnArrays: true },
+  ): Pick<Statement<SQLOutputValue[]>, 'all' | 'columns'>;
 }
 
 /** Runs one statement of any kind, and returns everything that a database driver needs. */
@@ -15,13 +19,12 @@ export function executeStatement(
   const statement = connection.prepare(text, { readBigInts, returnArrays: true });
   const toInteger = (value: unknown): number | bigint =>
     readBigInts || !Number.isSafeInteger(Number(value)) ? BigInt(value as bigint) : Number(value);
-  // Pass empty named parameters first. Otherwise a leading object in `values` would be taken for named parameters, and
-  // the other values would shift.
-  const rows = statement.all({}, ...adaptBindings(values));
+  const rows = statement.all(NO_NAMED_VALUES, ...values);
   const columns = statement.columns().map(({ name }) => name);
   if (isSelect(text)) return { columns, rows, changes: toInteger(0), lastInsertRowid: toInteger(0) };
   const [changes, lastInsertRowid] =
-    connection.prepare('select changes(), last_insert_rowid()', { readBigInts: true, returnArrays: true }).get() ?? [];
+    connection.prepare('select changes(), last_insert_rowid()', { readBigInts: true, returnArrays: true }).all()[0] ??
+    [];
   return {
     columns,
     rows,

@@ -40,8 +40,6 @@ export function detectNodeDefects(): NodeDefects {
  * it would not read back.
  */
 export function adaptBindings<Value>(values: readonly Value[]): readonly Value[] {
-  // Node takes a leading Date for empty named parameters. In any other place, it rejects one.
-  if (values[0] instanceof Date) return [{} as Value, ...values];
   const { truncatesText, dropsBlobs } = detectNodeDefects();
   if (!truncatesText && !dropsBlobs) return values;
   return values.map((value, index) =>

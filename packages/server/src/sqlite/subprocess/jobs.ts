@@ -9,7 +9,8 @@ import { MigrationSession } from '../migrations/session.ts';
 import { DEFAULT_PAGE_SIZE } from '../pages/format.ts';
 import { openDatabase, openShadowDatabase } from '../sql/database.ts';
 import type { MigrationRecord } from '../sql/internal-tables.ts';
-import { adaptBindings, isNamedParameters } from '../sql/node-defects.ts';
+import { isNamedParameters } from '../sql/node-defects.ts';
+import { NO_NAMED_VALUES, toBindings } from '../sql/parameters.ts';
 import type { BoundStatement, Row, StatementResult } from '../sql/types.ts';
 
 /** VACUUM compiles the schema again, in which another library may have accepted "text" as a string. */
@@ -45,10 +46,7 @@ export const JOBS = {
     withDatabase(path, { readOnly: true }, (database) => {
       const statement = database.prepare(text);
       statement.setReadBigInts(readBigInts);
-      // node:sqlite treats any object in first position as named parameters, even a Date. Unless the caller has
-      // supplied named parameters, pass an empty object first, so that no positional value is mistaken for them.
-      const bindings = adaptBindings(values);
-      return isNamedParameters(values[0]) ? statement.all(...bindings) : statement.all({}, ...bindings);
+      return statement.all(...toBindings(text, isNamedParameters(values[0]) ? values : [NO_NAMED_VALUES, ...values]));
     }),
 
   backup: ({ path, target }: { path: string; target: string }): void =>
