@@ -130,6 +130,14 @@ async function logIn(store, ...middleware) {
     if (request.query.goesOn) next();
   });
   app.get('/login', (request, response) => response.end((request.session.user = 'ann')));
+  app.get('/remember', (request, response) =>
+    request.session.regenerate(() =>
+      request.session.save(() => {
+        request.session.cookie.maxAge = 600 * MINUTE;
+        response.redirect('/user');
+      }),
+    ),
+  );
   app.get('/logout', (request, response) => request.session.destroy(() => response.end()));
   app.get('/user', (request, response) => response.end(request.session.user));
   app.get('/slow', async (request, response) => {
@@ -147,7 +155,7 @@ async function logIn(store, ...middleware) {
   const visit = async (path) =>
     (await fetch(url + path, { headers: { cookie: login.headers.get('set-cookie') } })).text();
   expect(await visit('/user')).toBe('ann');
-  return { visit, started, mayEnd };
+  return { url, visit, started, mayEnd };
 }
 
 test('a logout ends the session of its cookie, even on a side that has not seen the login', async () => {
@@ -268,6 +276,25 @@ test.each([
   void store.set('a', getSaved(request));
   response.end();
   expect(await promise).toBe(expected);
+});
+
+test('with saveFirst, no byte of a response leaves before the write that express-session adds', async () => {
+  let socket;
+  const sentDuringWrites = [];
+  const observe = async (send) => {
+    const result = await send();
+    if (socket !== undefined) sentDuringWrites.push(socket.bytesWritten - socket.writableLength);
+    return result;
+  };
+  const noteSocket = (request, _, next) => {
+    if (request.path === '/remember') ({ socket } = request);
+    next();
+  };
+  const store = new RegisterStore(intercept(...Array(20).fill(observe)));
+  const { url } = await logIn(store, noteSocket, saveFirst);
+  const set = vi.spyOn(store, 'set');
+  await (await fetch(`${url}/remember`, { redirect: 'manual' })).text();
+  expect([set.mock.calls.length, new Set(sentDuringWrites).size]).toEqual([2, 1]);
 });
 
 test('saveFirst leaves a failed save to the handler that has waited for it', async () => {

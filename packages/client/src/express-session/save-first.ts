@@ -71,15 +71,27 @@ function captureHead(response: ServerResponse): () => void {
 export function saveFirst(request: SessionRequest, response: ServerResponse, next: (error?: unknown) => void): void {
   const initialContent = describe(request.session);
   const end = response.end.bind(response);
+  const store = request.sessionStore as { findPendingWrite?(id: unknown): Promise<unknown> | undefined } | undefined;
+  // express-session may begin a write of its own, and sends the headers without waiting for it.
+  const endAfterLastWrite = (args: Parameters<typeof end>): ServerResponse => {
+    response.cork();
+    const uncork = (): void => void (response.writableEnded || response.uncork());
+    try {
+      return end(...args);
+    } finally {
+      // The end of the response uncorks it too, but a compressed one cannot end before it has drained.
+      void Promise.resolve(store?.findPendingWrite?.(request.sessionID)).then(uncork);
+    }
+  };
+  // Only a save before the headers exist can still turn the response into an error.
   const save = (): Promise<unknown> | undefined => {
-    const { session, sessionID, sessionStore } = request;
+    const { session, sessionID } = request;
     const content = describe(session);
     const lastSave = session && lastSaves.get(session);
     if (session && content !== null && content !== (lastSave?.content ?? initialContent))
       return new Promise((resolve) => session.save(resolve));
     // The handler may have begun a save or a logout without waiting for it.
     if (lastSave?.pending !== undefined) return lastSave.pending;
-    const store = sessionStore as { findPendingWrite?(id: unknown): Promise<unknown> | undefined } | undefined;
     const write = store?.findPendingWrite?.(sessionID);
     // Unless this request has ended its session, the error may be that of a parallel request.
     return session ? write?.then(() => undefined) : write;
@@ -87,7 +99,7 @@ export function saveFirst(request: SessionRequest, response: ServerResponse, nex
   response.end = ((...args: Parameters<typeof end>) => {
     response.end = end;
     const saving = save();
-    if (saving === undefined) return end(...args);
+    if (saving === undefined) return endAfterLastWrite(args);
     // Later handlers must see that the request is answered, and cannot change the answer.
     const restoreHead = captureHead(response);
     response.end = () => response;
@@ -96,7 +108,7 @@ export function saveFirst(request: SessionRequest, response: ServerResponse, nex
       response.end = end;
       Reflect.deleteProperty(response, 'headersSent');
       if (!response.headersSent) restoreHead();
-      if (!error) return void end(...args);
+      if (!error) return void endAfterLastWrite(args);
       if (response.headersSent) response.destroy();
       else for (const name of REPLACED_HEADERS) response.removeHeader(name);
       response.statusCode = 500;
