@@ -27,6 +27,7 @@ interface NodeStream {
 }
 
 type Constructor = new (...args: unknown[]) => object;
+type ReadableClass = Constructor & { from(chunks: unknown[], options: object): object };
 
 /** Creates an unread response with the given body, and everything else from the original. */
 export type CreateResponse = (body: unknown) => object;
@@ -204,8 +205,10 @@ function createStream(model: unknown, reader: ChunkReader, signal: AbortSignal |
   return stream;
 }
 
-function getNodeReadable(): unknown {
-  const { process } = globalThis as { process?: { getBuiltinModule?(name: string): { readonly Readable: unknown } } };
+function getNodeReadable(): ReadableClass | undefined {
+  const { process } = globalThis as {
+    process?: { getBuiltinModule?(name: string): { readonly Readable: ReadableClass } };
+  };
   return process?.getBuiltinModule?.('node:stream').Readable;
 }
 
@@ -226,5 +229,10 @@ export function describeResponse(response: unknown): CreateResponse {
       Object.defineProperty(copy, name, { value, configurable: true });
     return copy;
   };
-  return (body) => complete(new ResponseClass(body, init));
+  // Given bytes, node-fetch 2 would have a Buffer as its body, where its users expect a stream.
+  const Readable = 'pipe' in asFields(asFields(response)['body']) ? getNodeReadable() : undefined;
+  return (body) => {
+    const stream = body instanceof ArrayBuffer ? Readable?.from([new Uint8Array(body)], { objectMode: false }) : null;
+    return complete(new ResponseClass(stream ?? body, init));
+  };
 }
