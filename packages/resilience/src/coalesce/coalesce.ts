@@ -73,11 +73,12 @@ export class Coalesce extends Policy<never, 'key'> {
     const { key, request } = call.options ?? {};
     const runAlone = async (): Promise<Outcome<unknown>> =>
       (await inner.run(work, call.innerOptions(context, context.signal), false)) as Outcome<unknown>;
-    if (key === undefined) return runAlone();
-    if (request?.variant === null) {
+    if (key === undefined || request?.variant === null) {
       const outcome = await runAlone();
-      // A later reader must not get a response from before the change.
-      if (request.mayChangeResource) this.#flights.delete(key);
+      if (request?.mayChangeResource !== true) return outcome;
+      // A later reader must not get a response from before the change. Without a key, it may have changed anything.
+      if (key === undefined) this.#flights.clear();
+      else this.#flights.delete(key);
       return outcome;
     }
     const scope = this.#scopes.get(key);

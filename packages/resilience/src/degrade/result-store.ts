@@ -13,6 +13,8 @@ export interface StoredResult {
 /** All that is known under one key. It exists while it has entries or calls in flight. */
 interface Resource {
   readonly key: string;
+  /** The URL of the latest request with this key. */
+  url?: string | undefined;
   /** By variant. */
   readonly entries: Map<string, Entry>;
   callCount: number;
@@ -48,10 +50,11 @@ export class ResultStore {
   }
 
   /** Registers a call. Each ticket must be passed to `close` once. */
-  open(key: string): Ticket {
-    const resource = this.#resources.get(key) ?? { key, entries: new Map(), callCount: 0, removalSerial: 0 };
+  open(key: string, url: string | undefined): Ticket {
+    const resource: Resource = this.#resources.get(key) ?? { key, entries: new Map(), callCount: 0, removalSerial: 0 };
     this.#resources.set(key, resource);
     resource.callCount++;
+    resource.url = url ?? resource.url;
     return { resource, serial: ++this.#lastSerial };
   }
 
@@ -84,8 +87,13 @@ export class ResultStore {
   }
 
   /** Removes what any call so far has stored or will store, because even a later call may have read the old state. */
-  invalidate({ resource }: Ticket): void {
+  invalidate({ resource }: Pick<Ticket, 'resource'>): void {
     this.remove({ resource, serial: ++this.#lastSerial });
+  }
+
+  /** For a change that has no key (RFC 9111, 4.4). */
+  invalidateUrl(url: string): void {
+    for (const resource of this.#resources.values()) if (resource.url === url) this.invalidate({ resource });
   }
 
   #delete(entry: Entry): void {

@@ -132,13 +132,18 @@ class StaleCacheStage extends SlowPathStage {
 
   override enter(call: Call): EnterResult {
     const key = call.options?.key;
-    call.stageState[this.#depth] = key === undefined ? null : this.#cache.results.open(key);
+    call.stageState[this.#depth] = key === undefined ? null : this.#cache.results.open(key, call.options?.request?.url);
     return ADMITTED;
   }
 
   override leave(call: Call): LeaveResult {
     const ticket = call.stageState[this.#depth] as Ticket | null;
-    if (ticket === null) return PROPAGATE;
+    if (ticket === null) {
+      const request = call.options?.request;
+      if (request?.mayChangeResource === true && call.degraded === undefined && classify(call.outcome()) === 'success')
+        this.#cache.results.invalidateUrl(request.url);
+      return PROPAGATE;
+    }
     const close = (): void => this.#cache.results.close(ticket);
     let buffering: Promise<unknown> | null = null;
     try {

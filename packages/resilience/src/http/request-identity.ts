@@ -5,16 +5,24 @@ import { isSafeMethod } from './client-errors.ts';
 import type { FetchArguments } from './fetch-arguments.ts';
 import { parseCacheControl } from './headers.ts';
 
+const CREDENTIAL_HEADERS = ['authorization', 'cookie', 'x-api-key'];
+/** The headers of tracing, request IDs and revalidation. They differ among the requests of one user. */
+const INCIDENTAL_HEADER =
+  /^(?:trace(?:parent|state)|baggage|b3|x-b3-.*|x-datadog-.*|sentry-trace|newrelic|x-cloud-trace-context|(?:.*-)?(?:request|correlation|trace)-?id|if-none-match|if-modified-since)$/;
+
 /** What `coalesce` and `staleCache` must know about an HTTP request, beyond its key. */
 export interface RequestIdentity {
   /** Stands for the method, the redirect mode and the body; empty for a plain GET. Null if the request must get a response of its own. */
   readonly variant: string | null;
   /** Stands for the user; empty without credentials. */
   readonly credentials: string;
+  readonly url: string;
   readonly forbidsStoring: boolean;
   readonly mayChangeResource: boolean;
   /** `name` is in lower case. */
   getHeader(name: string): string | undefined;
+  /** Stands for all headers that could name a user, apart from the credentials. */
+  describeHeaders(): string;
 }
 
 /** `cacheable` is the caller's option, if given. */
@@ -26,24 +34,29 @@ export function identifyRequest(
   const method = request.method.toUpperCase();
   const { body, headers, cache = asFields(request.original)['cache'] } = asFields(request.init);
   const redirect = (asFields(request.init)['redirect'] ?? asFields(request.original)['redirect'] ?? 'follow') as string;
+  const url = String((asFields(request.input)['url'] ?? request.input) as string);
   const isQuery = cacheable === true || isSafeMethod(method);
   const content = isQuery && cacheable !== false && request.isReplayable ? serializeBody(body) : null;
   return {
     variant:
       content === null ? null : method === 'GET' && redirect === 'follow' ? '' : `${method} ${redirect} ${content}`,
-    credentials: ignoresCredentials ? 'the service' : describeCredentials(request),
+    credentials: ignoresCredentials ? 'the service' : describeCredentials(headers, url),
+    url,
     forbidsStoring: cache === 'no-store' || parseCacheControl(findHeader(headers, 'cache-control')).has('no-store'),
     mayChangeResource: !isQuery,
     getHeader: (name) => findHeader(headers, name),
+    describeHeaders: () => {
+      const names = [...new Set(listHeaders(headers).map(([name]) => String(name).toLowerCase()))].sort();
+      const relevant = names.filter((name) => !INCIDENTAL_HEADER.test(name) && !CREDENTIAL_HEADERS.includes(name));
+      return JSON.stringify(relevant.map((name) => [name, findHeader(headers, name)]));
+    },
   };
 }
 
-function describeCredentials({ init, input }: FetchArguments): string {
-  const { headers } = asFields(init);
-  const { url = input } = asFields(input);
+function describeCredentials(headers: unknown, url: string): string {
   // Some clients turn the user and password of a URL into an Authorization header.
-  const userInfo = /^\w+:\/\/([^/?#]*)@/.exec(String(url))?.[1];
-  const parts = [findHeader(headers, 'authorization'), findHeader(headers, 'cookie'), userInfo];
+  const userInfo = /^\w+:\/\/([^/?#]*)@/.exec(url)?.[1];
+  const parts = [...CREDENTIAL_HEADERS.map((name) => findHeader(headers, name)), userInfo];
   return parts.every((part) => part === undefined) ? '' : JSON.stringify(parts);
 }
 
@@ -58,9 +71,14 @@ function serializeBody(body: unknown): string | null {
   return null;
 }
 
+function listHeaders(headers: unknown): unknown[][] {
+  if (typeof headers !== 'object' || headers === null) return [];
+  return Symbol.iterator in headers ? [...(headers as Iterable<unknown[]>)] : Object.entries(headers);
+}
+
 function findHeader(headers: unknown, name: string): string | undefined {
-  if (typeof headers !== 'object' || headers === null) return undefined;
-  const pairs = Symbol.iterator in headers ? [...(headers as Iterable<unknown[]>)] : Object.entries(headers);
-  const values = pairs.filter((pair) => String(pair[0]).toLowerCase() === name).map((pair) => String(pair[1]).trim());
+  const values = listHeaders(headers)
+    .filter((pair) => String(pair[0]).toLowerCase() === name)
+    .map((pair) => String(pair[1]).trim());
   return values.length === 0 ? undefined : values.join(', ');
 }

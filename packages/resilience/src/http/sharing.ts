@@ -39,7 +39,11 @@ export function findAudience(outcome: Outcome<unknown>, original: RequestIdentit
       ?.toLowerCase()
       .match(/[^\s,]+/g) ?? [];
   const isForAll = isPublic(response);
+  const directives = parseCacheControl(getHeader(asFields(response)['headers'], 'cache-control'));
+  // Any header may have named the user for whom such a response is meant.
+  const isPersonal = directives.has('private') || directives.has('no-store');
   return (request) =>
+    (!isPersonal || request?.describeHeaders() === original?.describeHeaders()) &&
     (isForAll || (request?.credentials ?? '') === (original?.credentials ?? '')) &&
     names.every((name) => name !== '*' && request?.getHeader(name) === original?.getHeader(name));
 }

@@ -343,3 +343,31 @@ test.each([200, 503])(
     expect(await Promise.all([read(), read()])).toEqual(['shared 1', 'shared undefined']);
   },
 );
+
+test.each([
+  ['max-age=1', 'X-API-Key', 'bob'],
+  ['max-age=1', 'X-Tenant', 'ann'],
+  ['private', 'X-Tenant', 'bob'],
+  ['no-store', 'X-Tenant', 'bob'],
+  ['private', 'X-Request-ID', 'ann'],
+  ['private', 'traceparent', 'ann'],
+])('with %s and another %s, the second user gets the response for %s', async (directive, header, expected) => {
+  const askAs = ({ ask }: ReturnType<typeof setUp>, user: string) =>
+    ask(ok(user, { 'cache-control': directive }), { headers: { [header]: user } });
+  const merged = setUp(coalesce);
+  expect(await Promise.all([askAs(merged, 'ann'), askAs(merged, 'bob')])).toEqual(['200 ann', `200 ${expected}`]);
+  const cached = setUp();
+  await askAs(cached, 'ann');
+  expect(await cached.askInOutage({ headers: { [header]: 'bob' } })).toBe(expected === 'ann' ? '200 ann' : '503');
+});
+
+test('a read after a write without a key gets neither an older flight nor the stored response of that URL', async () => {
+  const { ask, askInOutage } = setUp(staleCache, coalesce);
+  await ask(ok('old'));
+  const slow = new Deferred<Response>();
+  const earlier = ask(slow.promise);
+  await ask(status(204), { method: 'PUT', key: undefined });
+  const later = askInOutage();
+  slow.resolve(ok('old'));
+  expect([await earlier, await later, await askInOutage()]).toEqual(['200 old', '503', '503']);
+});
