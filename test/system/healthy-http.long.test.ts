@@ -20,6 +20,7 @@ import {
   throttle,
   timeout,
 } from '@polder/resilience';
+import { VirtualPlatform } from '@polder/resilience/testing';
 import axios from 'axios';
 import nodeFetch from 'node-fetch';
 import { describe, expect, test, vi } from 'vitest';
@@ -168,3 +169,59 @@ test.for(['fetch', 'node-fetch'])(
     expect(circuit.state.state).toBe('open');
   },
 );
+
+const repeat = (count, createCall) => Array.from({ length: count }, (_, index) => createCall(index));
+const withBrokenRoute = (status) =>
+  repeat(1_500, (index) => (index % 10 === 0 ? [20 * index, 1, status] : [20 * index, 500, 200]));
+
+/** Each call has its start, the server's delay, and its status. The status 0 resets the connection. */
+test.for([
+  ['a route answers 500 at once', withBrokenRoute(500)],
+  ['a route answers 504 at once', withBrokenRoute(504)],
+  ['a route resets its connections', withBrokenRoute(0)],
+  ['500 calls of a second come at once', repeat(500, () => [0, 1_000, 200])],
+  ['their times vary', repeat(500, (index) => [0, 600 + ((index * 337) % 800), 200])],
+  ['quick calls came before them', repeat(700, (index) => (index < 200 ? [index * 10, 5, 200] : [5_000, 1_000, 200]))],
+])('a default service gives the statuses of the bare client if %s', async ([, calls]) => {
+  const clock = new VirtualPlatform();
+  const sleep = (ms) => new Promise((resolve) => clock.schedule(ms, resolve));
+  const bare = async (_, { delayMs, status }) => {
+    await sleep(delayMs);
+    if (status === 0) throw Object.assign(new Error('reset'), { code: 'ECONNRESET' });
+    return new Response(null, { status });
+  };
+  const run = (send) =>
+    Promise.all(
+      calls.map(([atMs, delayMs, status]) =>
+        sleep(atMs)
+          .then(() => send('http://api/', { delayMs, status }))
+          .then(
+            (response) => response.status,
+            () => 0,
+          ),
+      ),
+    );
+  const runs = Promise.all([service('api', { runtime: clock.runtime, fetch: bare }).fetch, bare].map(run));
+  await clock.advance(60_000);
+  const [actual, expected] = await runs;
+  expect(actual).toEqual(expected);
+});
+
+test('a cached response has a stream as its body, even if its class keeps bytes as they are, as in node-fetch 2', async () => {
+  class PlainResponse {
+    bodyUsed = false;
+    [Symbol.toStringTag] = 'Response';
+    constructor(body, { status }) {
+      Object.assign(this, { body, status, ok: status === 200, headers: new Headers() });
+    }
+    clone() {}
+    arrayBuffer() {}
+  }
+  const statuses = [200, 200, 503];
+  const send = async () => new PlainResponse(Readable.from([Buffer.from('a')]), { status: statuses.shift() });
+  const api = service('api', { fetch: send, retry: null, perCall: [staleCache()] });
+  while (statuses.length > 0) {
+    const { status, body } = await api.fetch('http://api/', { key: 'a' });
+    expect([status, await body.toArray()]).toEqual([200, [Buffer.from('a')]]);
+  }
+});

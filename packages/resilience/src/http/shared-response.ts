@@ -5,7 +5,7 @@
  */
 import { asFields } from '../base/fields.ts';
 import { getHeader } from './headers.ts';
-import { releaseBody } from './response.ts';
+import { getOriginalBody, releaseBody } from './response.ts';
 import { isWebStream, type StreamController } from './watched-body.ts';
 
 /** A longer body is passed on as its readers ask for it, and is not kept. */
@@ -230,7 +230,7 @@ export function describeResponse(response: unknown): CreateResponse {
     return copy;
   };
   // Given bytes, node-fetch 2 would have a Buffer as its body, where its users expect a stream.
-  const Readable = 'pipe' in asFields(asFields(response)['body']) ? getNodeReadable() : undefined;
+  const Readable = 'pipe' in asFields(getOriginalBody(response as object)) ? getNodeReadable() : undefined;
   return (body) => {
     const stream = body instanceof ArrayBuffer ? Readable?.from([new Uint8Array(body)], { objectMode: false }) : null;
     return complete(new ResponseClass(stream ?? body, init));

@@ -59,18 +59,29 @@ export const ADAPTIVE_LIMIT_DEFAULTS = {
   on: undefined,
 } as const;
 
+/** What the default limit of a service does differently. */
+interface LimitTuning {
+  readonly Algorithm?: new (bounds: LimitBounds) => LimitAlgorithm;
+  /** Selects the outcomes that leave the limit as it is. */
+  readonly isUnrelatedToLoad?: (outcome: Outcome<unknown>, durationMs: number) => boolean;
+}
+
 export class AdaptiveLimit extends Policy {
   readonly algorithm: LimitAlgorithm;
   readonly slots: BulkheadCore;
+  /** @internal */
+  readonly tuning: LimitTuning;
   readonly #queueTimeoutMs: number;
   readonly #isDropped: OutcomePredicate | undefined;
 
-  constructor(options: AdaptiveLimitOptions = {}) {
+  constructor(options: AdaptiveLimitOptions = {}, tuning: LimitTuning = {}) {
     const resolved = withDefaults('adaptiveLimit', resolveAliases(options), ADAPTIVE_LIMIT_DEFAULTS);
     super('adaptive-limit', resolved);
     const bounds = resolveBounds(resolved);
     const algorithm = checkOneOf(resolved.algorithm, 'algorithm', ['gradient', 'aimd']);
-    this.algorithm = algorithm === 'aimd' ? new AimdLimit(bounds) : new GradientLimit(bounds);
+    const { Algorithm = algorithm === 'aimd' ? AimdLimit : GradientLimit } = tuning;
+    this.algorithm = new Algorithm(bounds);
+    this.tuning = tuning;
     this.slots = new BulkheadCore(bounds.initial, checkInteger(resolved.queue, 'queue', 0));
     this.#queueTimeoutMs =
       resolved.queueFor === undefined ? Infinity : toPositiveDurationMs(resolved.queueFor, 'queueFor');
@@ -144,11 +155,15 @@ class AdaptiveStage extends SlowPathStage {
     const { running, startedMs } = call.stageState[this.#depth] as SampleStart;
     try {
       const sample = { durationMs: call.runtime.now() - startedMs, running };
-      const isCancelled = call.isCancelledFromOutside(this.#depth);
-      const dropped = call.ok || call.hasStarted ? this.#wasDropped(call.outcome(), isCancelled) : null;
+      const judge = (outcome: Outcome<unknown>, isCancelled: boolean): boolean | null =>
+        this.#policy.tuning.isUnrelatedToLoad?.(outcome, call.runtime.now() - startedMs)
+          ? null
+          : this.#wasDropped(outcome, isCancelled);
+      const dropped =
+        call.ok || call.hasStarted ? judge(call.outcome(), call.isCancelledFromOutside(this.#depth)) : null;
       this.#record(sample, dropped);
       if (dropped === false)
-        call.onResultEnd((failure) => this.#record(sample, failure && this.#wasDropped(failure, failure.isCancelled)));
+        call.onResultEnd((failure) => this.#record(sample, failure && judge(failure, failure.isCancelled)));
     } finally {
       this.#bulkheadStage.leave(call);
     }

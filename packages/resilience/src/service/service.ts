@@ -13,7 +13,6 @@ import { isSafeMethod, noteIfUploadFailed } from '../http/client-errors.ts';
 import { copyFetchArguments } from '../http/fetch-arguments.ts';
 import { identifyRequest } from '../http/request-identity.ts';
 import { FailedResponse, getFailedStatus } from '../http/response.ts';
-import { adaptiveLimit } from '../limits/adaptive-limit.ts';
 import type { CallOptions, Work } from '../pipeline/call.ts';
 import { Pipeline } from '../pipeline/pipeline.ts';
 import type { AnyPolicy, RequiredOptionsOf, RunOptionName, RunOptionsArgs, SubstituteOf } from '../pipeline/policy.ts';
@@ -21,6 +20,7 @@ import { FailoverRetry, retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { AttemptTimeout, timeout } from '../timeout/timeout.ts';
 import { BALANCED_TARGET, type BalancedTarget } from './balanced-target.ts';
+import { createDefaultLimit } from './default-limit.ts';
 
 type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
 
@@ -32,7 +32,7 @@ export interface ServiceOptions<PerCall extends readonly AnyPolicy[] = readonly 
   /** The retry policy, or null for none. Default: `retry()`. */
   readonly retry?: AnyPolicy | null;
   /**
-   * The concurrency limit, or null for none. Default: an `adaptiveLimit` that starts at 100 and decreases when calls fail.
+   * The concurrency limit, or null for none. Default: an `adaptiveLimit` that starts at 100 and decreases under overload.
    * Calls above the limit wait for up to 60% of `timeout`.
    */
   readonly limit?: AnyPolicy | null;
@@ -43,7 +43,7 @@ export interface ServiceOptions<PerCall extends readonly AnyPolicy[] = readonly 
   /** The `fetch` implementation that sends the requests. Default: the global `fetch`. */
   readonly fetch?: Fetch;
   /**
-   * Lets `coalesce` and `staleCache` share responses among requests whose `Authorization` or `Cookie` differ. Set it only
+   * Lets `coalesce` and `staleCache` share responses among requests whose credentials differ. Set it only
    * if these belong to your program, as a rotating token does, and never to a user. Default: false.
    */
   readonly ignoreCredentials?: boolean;
@@ -146,7 +146,9 @@ export class Service<Substitute = never, RequiredOptions extends RunOptionName =
       timeout: callTimeout,
       key,
       request:
-        key === undefined ? undefined : identifyRequest(request, cacheable ?? undefined, this.#ignoresCredentials),
+        key === undefined && isSafeMethod(request.method)
+          ? undefined
+          : identifyRequest(request, cacheable ?? undefined, this.#ignoresCredentials),
       idempotent: !isSingleAttempt,
       once: isSingleAttempt,
     };
@@ -217,9 +219,7 @@ function buildPolicies(options: ServiceOptions<readonly AnyPolicy[]>): readonly 
     for (const policy of policies) checkPolicy(policy, option);
   }
   const { retry: retryPolicy = retry(runtimeOption), perCall = [], perAttempt = [] } = options;
-  const {
-    limit = adaptiveLimit({ ...runtimeOption, ...queueOption, algorithm: 'aimd', initial: 100, queue: 10_000 }),
-  } = options;
+  const { limit = createDefaultLimit({ ...runtimeOption, ...queueOption }) } = options;
   const balancer = findBalancer(options.fetch);
   // A breaker or a fallback stands for the whole service, so it must not see a failure that another instance makes good.
   const isPerInstance = ({ kind }: AnyPolicy): boolean => balancer === undefined || LIMITING_KINDS.includes(kind);
