@@ -62,8 +62,8 @@ const OTHER_PASSING_CODES = [
 
 const untilAborted = (signal: AbortSignal) => new Promise((resolve) => signal.addEventListener('abort', resolve));
 
-async function drain(values: AsyncIterable<unknown>, onProgress: () => void): Promise<void> {
-  for await (const _ of values) onProgress();
+async function drain(values: AsyncIterable<unknown>, onProgress: () => unknown): Promise<void> {
+  for await (const _ of values) await onProgress();
 }
 
 /** Each loop calls `onProgress` after `stimulate`, if it still works. */
@@ -73,7 +73,7 @@ const LOOPS: Record<string, (store: Store, onProgress: () => void) => Promise<un
     store.queue('paced', { rateLimit: { limit: 5, per: '1s' } }).work(onProgress),
   schedule: (store, onProgress) => store.schedule('report', onProgress, { every: '10s' }),
   lead: (store, onProgress) => {
-    const serve = ({ signal }: LockHandle) => Promise.all([onProgress(), untilAborted(signal)]);
+    const serve = ({ signal }: LockHandle) => (onProgress(), untilAborted(signal));
     return Promise.race([store.lead('cron', serve), store.lead('cron', serve)]);
   },
   leader: (store, onProgress) => drain(store.leader('config'), onProgress),

@@ -55,7 +55,7 @@ export class Attempt {
   /** The invocations whose `eagerResults` may still prove to be out of order. */
   readonly #eagerInvocations = new Set<Invocation>();
   #invocation: Invocation | null = null;
-  #styleError: unknown;
+  #styleError: Error | undefined;
 
   constructor(sql: Sql) {
     this.#sql = sql;
@@ -162,7 +162,8 @@ export class Attempt {
       const second = this.#observe(callback, first.provedAsync);
       if (!isMisjudged(second)) return unwrap(second);
       // Neither style fits. The error may be a result of that, so no outer callback may catch it and go on.
-      this.#styleError ??= first.outcome.error ?? missingAwaitError('mixes promises with synchronous code');
+      this.#styleError ??=
+        (first.outcome.error as Error | undefined) ?? missingAwaitError('mixes promises with synchronous code');
       discard(second);
       throw this.#styleError;
     });

@@ -293,7 +293,7 @@ describe('transactions', () => {
   it('commits nothing of forEach(async …), even if its late queries catch their errors', async () => {
     const [a] = await startWithTables();
     const run = a.transaction().execute(async (tx) => {
-      ['x', 'y'].forEach(async (name) => {
+      void ['x', 'y'].map(async (name) => {
         for (const step of [1, 2, 3]) await addUser(tx, name + step).catch(() => {});
       });
     });
