@@ -14,7 +14,7 @@ import {
   serializeNested,
   varint,
 } from '../../consensus/codecs.ts';
-import { CongestionWindow, type DelaySample } from '../../consensus/congestion-window.ts';
+import { CongestionWindow, type DelaySample, NEGLIGIBLE_BYTES } from '../../consensus/congestion-window.ts';
 import { PbftClient, type PbftClientOptions } from '../../consensus/pbft/index.ts';
 import { getCommitReserve } from '../../consensus/proposal-window.ts';
 import type { Rejection } from '../../consensus/replica.ts';
@@ -248,8 +248,9 @@ export class RequestBatcher extends SerializableState {
       requestedTerm,
       commands,
     });
-    // The other members' requests are unknown here. Only a batch that is this member's only one may meet no queue.
-    const otherBytes = this.#unsent.length > 0 || this.#flightBytes > 0 ? MAX_BATCH_BYTES : 0;
+    // The other members' requests are unknown here. Only a small batch that is this member's only one shows the distance.
+    const otherBytes =
+      this.#unsent.length > 0 || this.#flightBytes > 0 || bytes > NEGLIGIBLE_BYTES ? MAX_BATCH_BYTES : 0;
     const sample = { sentAtUs: this.#windowContext.nowUs, bytes, flightBytes: this.#flightBytes + bytes, otherBytes };
     return { ...sample, batchId, commandIds: commands.map(({ sequence }) => sequence), readIds, operation };
   }
