@@ -82,7 +82,8 @@ export class Failover {
 
   /** The failure that best explains why there is no connection. */
   get connectFailure(): ClientError | null {
-    const failures = [...this.#failures.values()];
+    // Configured addresses come first. Behind a proxy, the advertised ones may never have been reachable.
+    const failures = this.#options.endpoints.all.flatMap(({ address }) => this.#failures.get(address) ?? []);
     const byRelevance = CODES_BY_RELEVANCE.map((code) => failures.find((failure) => failure.code === code));
     return byRelevance.find((failure) => failure !== undefined) ?? failures[0] ?? null;
   }
