@@ -1,4 +1,5 @@
 /** Recognizes the files that undo a migration. */
+import { leadingWords, splitStatements } from '../sql/tokens.ts';
 
 /** Each pattern matches a down file. Its replacements give the keys that the up file may have. */
 const TWINS: readonly (readonly [down: RegExp, ...up: string[]])[] = [
@@ -46,4 +47,13 @@ export function mayBeDownFile(name: string, names: readonly string[]): boolean {
   if (!DOWN_WORD.test(name) || /\.up\.sql$/i.test(name)) return false;
   const numberOf = (text: string): string | undefined => /\d+(?:[._-]\d+)*/.exec(text)?.[0];
   return names.some((other) => other !== name && numberOf(other) === numberOf(name));
+}
+
+/** Whether the SQL drops or deletes, and creates nothing. If that may be a down migration, a warning would come too late. */
+export function isOnlyRemoval(sql: string): boolean {
+  const heads = splitStatements(sql).map((text) => leadingWords(text, 4).join(' '));
+  return (
+    heads.some((head) => /^(?:drop|delete|alter table .* drop)\b/.test(head)) &&
+    !heads.some((head) => head.startsWith('create '))
+  );
 }

@@ -78,7 +78,7 @@ export async function planFolder(
           database,
           'drizzle',
           table,
-          names.slice(baselineIndex + 1).filter((name) => !applied.has(name)),
+          migrations.slice(baselineIndex + 1).filter(({ name }) => !applied.has(name)),
         );
       const doubtful = findOvertaken(files, applied, isRecorded).filter((file) => files.indexOf(file) > baselineIndex);
       const isConfirmed = baseline !== undefined && doubtful[0] === files[baselineIndex + 1];

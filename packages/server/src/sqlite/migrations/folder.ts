@@ -4,7 +4,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { basename, dirname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { decodeText, PolderError } from '@polder/core';
-import { createTwinTest, hasDownName, isDisputed, mayBeDownFile } from './down-files.ts';
+import { createTwinTest, hasDownName, isDisputed, isOnlyRemoval, mayBeDownFile } from './down-files.ts';
 import { compareNaturally, compareText, compareVersions, isOrderClear } from './order.ts';
 import { findUpSection, type UpSection } from './sections.ts';
 import { checkFile, findTool, type SqlFile } from './tools.ts';
@@ -54,6 +54,8 @@ const PRISMA_LOCK = 'migration_lock.toml';
 const UP_SUFFIX = /(?:\.up)?\.sql$/i;
 /** The up files of tools that keep down migrations in separate files. */
 const WHOLE_FILE = /[./]up\.sql$|^\d+\.do\.|^V\d[\d._]*__/i;
+const DOWN_NAME_PROBLEM =
+  'its name suggests a down migration. If it is one, move it out of the folder. Otherwise rename it.';
 const NUMBERED = /^V?\d/i;
 /** Numbered files that no tool runs on the way up: notes, editors' backups, Go tests, and down migrations in code. */
 const AUXILIARY_FILE = /(?:\.(?:md|bak|orig)|~|_test\.go)$|\.(?:down|undo|rollback)\./i;
@@ -122,12 +124,11 @@ export async function readFolder(location: string | URL): Promise<Folder> {
     if (unsupported !== undefined) return { name, sql, unsupported, refusal: file.refusal };
     const next = runnable[runnable.indexOf(file) + 1]?.name;
     const isFreeForm = layout === 'flat' && tool?.compare === undefined;
-    const refusal =
-      file.refusal ?? checkFile(tool, file, runnable) ?? (isFreeForm ? checkDialects(name, next) : undefined);
     const formerName = layout === 'flat' && mayBeDownFile(fileName, fileNames) ? fileName : undefined;
-    let { doubt } = file;
-    if (formerName !== undefined)
-      doubt ??= 'its name suggests a down migration. If it is one, move it out of the folder.';
+    let { refusal = checkFile(tool, file, runnable), doubt } = file;
+    if (isFreeForm) refusal ??= checkDialects(name, next);
+    if (formerName !== undefined && isOnlyRemoval(sql)) refusal ??= DOWN_NAME_PROBLEM;
+    if (formerName !== undefined) doubt ??= DOWN_NAME_PROBLEM;
     if (next !== undefined && !isSettled(name, next))
       doubt ??= `${JSON.stringify(next)} could be meant to run first. Numbers of the same length make the order clear.`;
     return { name, when, sql, refusal, doubt, formerName };

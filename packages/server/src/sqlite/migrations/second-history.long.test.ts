@@ -12,12 +12,12 @@ function withKysely(db, module, name) {
   return migrateKysely(kysely(db), { provider, migrationTableName: module });
 }
 
-function withDrizzle(db, module, tag) {
+function withDrizzle(db, module, tag, migrationsTable = module) {
   const folder = temporaryDirectory();
   mkdirSync(join(folder, 'meta'));
   writeFileSync(join(folder, 'meta/_journal.json'), JSON.stringify({ entries: [{ tag, when: 1 }] }));
   writeFileSync(join(folder, `${tag}.sql`), `insert into log values ('${module}')`);
-  return migrateDrizzle(drizzle(db), { migrationsFolder: folder, migrationsTable: module });
+  return migrateDrizzle(drizzle(db), { migrationsFolder: folder, migrationsTable });
 }
 
 it.each([
@@ -33,4 +33,11 @@ it.each([
     await migrate(db, 'auth', '001_init');
   }
   expect(await queryColumn(db, 'select module from log')).toEqual(['auth', 'shop']);
+});
+
+it("Drizzle's history may move to another table", async () => {
+  const db = await startSingleMember();
+  await db.migrate('create table log (module)');
+  for (const table of ['old', 'new']) await withDrizzle(db, 'auth', '001_init', table);
+  expect(await queryColumn(db, 'select module from log')).toEqual(['auth']);
 });

@@ -12,24 +12,25 @@ const HISTORIES = {
 const SELECT_TABLES = `select name from sqlite_schema as candidate where type = 'table' and name <> ? collate nocase
   and case when rootpage > 0 then (select group_concat(name) from pragma_table_info(candidate.name)) end = ?`;
 
-/** Throws `MigrationRefused` if one of `names`, which `table` lacks, would be skipped because another history has it. */
+/** Throws `MigrationRefused` if one of `migrations`, which `table` lacks, would be skipped because another history has it. */
 export function assertOwnHistory(
   database: DatabaseSync,
   orm: keyof typeof HISTORIES,
   table: string,
-  names: readonly string[],
+  migrations: readonly { readonly name: string; readonly digest?: string }[],
 ): void {
-  if (names.length === 0 || !hasTable(database, 'polder_migrations')) return;
+  if (migrations.length === 0 || !hasTable(database, 'polder_migrations')) return;
   const { columns, match } = HISTORIES[orm];
   for (const { name: otherTable } of database.prepare(SELECT_TABLES).all(table, columns)) {
-    const select = `select record.name from polder_migrations as record join ${quoteName(String(otherTable))} as other on ${match}`;
-    const taken = new Set(
+    const select = `select record.name, record.digest from polder_migrations as record join ${quoteName(String(otherTable))} as other on ${match}`;
+    const taken = new Map(
       database
         .prepare(select)
         .all()
-        .map(({ name }) => name),
+        .map(({ name, digest }) => [name, digest]),
     );
-    const name = names.find((each) => taken.has(each));
+    // The same SQL under the same name is the same migration, whose history has only moved.
+    const name = migrations.find((each) => taken.has(each.name) && taken.get(each.name) !== each.digest)?.name;
     if (name === undefined) continue;
     const problem = `The history in ${JSON.stringify(otherTable)} already has a migration named ${JSON.stringify(name)}. Nothing was changed`;
     const remedy = "If this is another one, put its module's name before its own. If it is the same, pass a baseline";

@@ -1,5 +1,6 @@
 /** Separates the up section of a migration file from the down section, which undoes it. */
 import { splitStatements, tokenize } from '../sql/tokens.ts';
+import { isOnlyRemoval } from './down-files.ts';
 
 export interface UpSection {
   readonly sql: string;
@@ -85,8 +86,9 @@ export function findUpSection(sql: string, kind: FileKind): ParsedFile {
       ? !hasDownMarker || BARE_MARKER.test(marker ?? '')
       : !hasDownMarker && FOREIGN_MARKER.test(text),
   );
+  const removalMarker = lookalikes.find(({ offset }) => !hasDownMarker && isOnlyRemoval(sql.slice(offset)));
   const refusal =
-    explainDoubt(doubtfulMarker ?? foreignMarker, kind) ??
+    explainDoubt(doubtfulMarker ?? foreignMarker ?? removalMarker, kind) ??
     (kind === 'whole' && pattern === PLAIN_MARKER ? undefined : checkPreamble(preamble, marker)) ??
     checkRepeatedUp(markers.map(directionOf), marker);
   return { sql: upSql, marker, refusal, doubt: explainDoubt(lookalikes[0], kind) };

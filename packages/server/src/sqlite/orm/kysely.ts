@@ -157,7 +157,7 @@ export async function migrate<Tables>(
     findAppliedElsewhere(database) {
       const rows = hasTable(database, migrationTableName) ? database.prepare(`select name from ${table}`).all() : [];
       const applied = new Set(rows.map(({ name }) => String(name)));
-      const due = list.map(({ name }) => name).filter((name) => !applied.has(name) && name > (options.baseline ?? ''));
+      const due = list.filter(({ name }) => !applied.has(name) && name > (options.baseline ?? ''));
       assertOwnHistory(database, 'kysely', migrationTableName, due);
       return { applied, isSquashed: false };
     },
