@@ -49,11 +49,9 @@ export function mayBeDownFile(name: string, names: readonly string[]): boolean {
   return names.some((other) => other !== name && numberOf(other) === numberOf(name));
 }
 
-/** Whether the SQL drops or deletes, and creates nothing. If that may be a down migration, a warning would come too late. */
-export function isOnlyRemoval(sql: string): boolean {
-  const heads = splitStatements(sql).map((text) => leadingWords(text, 4).join(' '));
-  return (
-    heads.some((head) => /^(?:drop|delete|alter table .* drop)\b/.test(head)) &&
-    !heads.some((head) => head.startsWith('create '))
+/** If such SQL may be a down migration, a warning would come too late. */
+export function removesData(sql: string): boolean {
+  return splitStatements(sql).some((text) =>
+    /^(?:drop table|delete|alter table .* drop)\b/.test(leadingWords(text, 4).join(' ')),
   );
 }

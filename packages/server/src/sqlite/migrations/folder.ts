@@ -4,7 +4,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { basename, dirname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { decodeText, PolderError } from '@polder/core';
-import { createTwinTest, hasDownName, isDisputed, isOnlyRemoval, mayBeDownFile } from './down-files.ts';
+import { createTwinTest, hasDownName, isDisputed, mayBeDownFile, removesData } from './down-files.ts';
 import { compareNaturally, compareText, compareVersions, isOrderClear } from './order.ts';
 import { findUpSection, type UpSection } from './sections.ts';
 import { checkFile, findTool, type SqlFile } from './tools.ts';
@@ -127,7 +127,7 @@ export async function readFolder(location: string | URL): Promise<Folder> {
     const formerName = layout === 'flat' && mayBeDownFile(fileName, fileNames) ? fileName : undefined;
     let { refusal = checkFile(tool, file, runnable), doubt } = file;
     if (isFreeForm) refusal ??= checkDialects(name, next);
-    if (formerName !== undefined && isOnlyRemoval(sql)) refusal ??= DOWN_NAME_PROBLEM;
+    if (formerName !== undefined && removesData(sql)) refusal ??= DOWN_NAME_PROBLEM;
     if (formerName !== undefined) doubt ??= DOWN_NAME_PROBLEM;
     if (next !== undefined && !isSettled(name, next))
       doubt ??= `${JSON.stringify(next)} could be meant to run first. Numbers of the same length make the order clear.`;

@@ -1,6 +1,6 @@
 /** Separates the up section of a migration file from the down section, which undoes it. */
 import { splitStatements, tokenize } from '../sql/tokens.ts';
-import { isOnlyRemoval } from './down-files.ts';
+import { removesData } from './down-files.ts';
 
 export interface UpSection {
   readonly sql: string;
@@ -86,7 +86,7 @@ export function findUpSection(sql: string, kind: FileKind): ParsedFile {
       ? !hasDownMarker || BARE_MARKER.test(marker ?? '')
       : !hasDownMarker && FOREIGN_MARKER.test(text),
   );
-  const removalMarker = lookalikes.find(({ offset }) => !hasDownMarker && isOnlyRemoval(sql.slice(offset)));
+  const removalMarker = lookalikes.find(({ offset }) => !hasDownMarker && removesData(sql.slice(offset)));
   const refusal =
     explainDoubt(doubtfulMarker ?? foreignMarker ?? removalMarker, kind) ??
     (kind === 'whole' && pattern === PLAIN_MARKER ? undefined : checkPreamble(preamble, marker)) ??

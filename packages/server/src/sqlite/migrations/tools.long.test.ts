@@ -107,7 +107,7 @@ it.each<[string, Files, RegExp]>([
   ]),
   ['rollback_1_a', { '1_a.sql': '', 'rollback_1_a.sql': 'delete from log' }, /suggests a down/],
   ['1_drop_down', { '1_add_up.sql': '', '1_drop_down.sql': 'alter table log drop column a' }, /suggests a down/],
-  ['1_a', { '1_a.sql': `${log('a')}/* down */\ndrop table log` }, /may begin a down/],
+  ['1_a', { '1_a.sql': `${log('a')}/* down */\ncreate table new (a); drop table log` }, /may begin a down/],
   ['1_a.postgres', { '1_a.postgres.up.sql': '', '1_a.sqlite3.up.sql': '' }, /another database/],
 ])('refuses only %s of %j', async (name, files, refusal) => {
   const migrations = await readMigrations(writeFiles(files));
