@@ -235,12 +235,10 @@ export class GrpcClient {
     const timer = setTimeout(() => runAfterPendingIo(onTimeout), timeoutMs);
     signal?.addEventListener('abort', onAbort, { once: true });
     stream.on('response', (headers) => {
-      // An overloaded member may send only rejections, which have no data, while the ping waits behind the requests.
       this.#keepAlive.onDataReceived();
       if (headers['grpc-status'] !== undefined) status = headers;
-      else if (headers[':status'] !== 200) {
+      else if (headers[':status'] !== 200)
         cancel(new GrpcError(GrpcCode.unavailable, `not a gRPC server: HTTP status ${headers[':status']}`));
-      }
     });
     stream.on('trailers', (headers) => {
       status = headers;

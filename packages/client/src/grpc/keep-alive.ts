@@ -80,7 +80,7 @@ export class KeepAlive {
     };
   }
 
-  /** Records that data has arrived. Call it for every chunk, because a large response may delay the ack of a ping. */
+  /** Call it for every response and chunk, because a large response or a flood of requests may delay the ack of a ping. */
   onDataReceived(): void {
     this.#hasReceivedData = true;
   }
