@@ -55,8 +55,7 @@ test('small calls overtake large ones of other connections, but do not starve th
 test.each([
   [Infinity, 4_000],
   [3_000, 2_000],
-  [1_500, 500],
-  [400, 100],
+  [400, 200],
 ])('a call with a timeout of %d ms waits for %d ms', (timeoutMs, waitMs) => {
   const { add, tick, rejected } = setUp();
   add('a', { timeoutMs });

@@ -14,8 +14,6 @@ const TICK_BUDGET_MS = 2;
 /** A call weighs this much more than its request, for its memory and its processor time. */
 const CALL_OVERHEAD_BYTES = 1024;
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
-/** Even a call whose timeout is shorter than the reserve for its commit may wait for this part of it. */
-const MIN_WAIT_SHARE = 1 / 4;
 const SWEEP_MS = 50;
 const MAX_SWEPT_CALLS = 1_000;
 
@@ -74,8 +72,7 @@ export class CallScheduler {
     if (!this.hasWaiters && this.#hasRoom) return this.#start(call);
     const { clock, maxTimeoutMs, getRoom, scheduleTick } = this.#options;
     const timeoutMs = Math.min(call.timeoutMs, maxTimeoutMs);
-    const reserveMs = getCommitReserve(maxTimeoutMs, getRoom().targetDelayUs / 1_000);
-    const waitMs = Math.max(timeoutMs - reserveMs, MIN_WAIT_SHARE * timeoutMs);
+    const waitMs = timeoutMs - getCommitReserve(timeoutMs, getRoom().targetDelayUs / 1_000);
     const waiter = { call, latestStartMs: clock.nowMs() + waitMs };
     if (!this.hasWaiters) scheduleTick();
     this.#cancelSweep ??= clock.every(SWEEP_MS, () => this.#sweep());
