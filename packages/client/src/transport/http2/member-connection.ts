@@ -101,7 +101,7 @@ export class MemberConnection {
       return connection;
     } catch (error) {
       connection.close();
-      throw error;
+      throw connection.#explain(error);
     }
   }
 
@@ -155,7 +155,8 @@ export class MemberConnection {
       // Drop the rejected token, unless another call has already replaced it by logging in again.
       if (error instanceof GrpcError && classifyFailure(error).remedy === 'newLogin' && login === this.#login)
         this.invalidateToken();
-      if (unhealthyReason === null || signal?.aborted === true || !attemptController.signal.aborted) throw error;
+      if (unhealthyReason === null || signal?.aborted === true || !attemptController.signal.aborted)
+        throw this.#explain(error);
       throw new GrpcError(GrpcCode.unavailable, unhealthyReason, { cause: error });
     } finally {
       isAnswered = true;
@@ -167,6 +168,13 @@ export class MemberConnection {
       attemptController.release();
       this.#closeIfDrained();
     }
+  }
+
+  /** Servers blame the token for a certificate whose user is unknown. Without a login, no token can be stale. */
+  #explain(error: unknown): unknown {
+    const { user, leaderless } = this.#options;
+    if (user || leaderless || !(error instanceof GrpcError) || error.code !== GrpcCode.unauthenticated) return error;
+    return new GrpcError(error.code, `authentication failed (${error.message})`, { cause: error });
   }
 
   #reportSlowCalls(): void {

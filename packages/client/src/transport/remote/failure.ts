@@ -21,11 +21,11 @@ export interface Failure {
 
 /** Error messages that prove that a request had no effect. The gRPC status code alone is ambiguous. */
 const REJECTIONS: readonly (readonly [RegExp, ErrorCode, Remedy])[] = [
+  [/authentication failed/, 'Unauthenticated', 'none'],
   // The token has expired, or a user or role has changed since. That says nothing about the password.
   [/invalid auth token|auth store is old|in header is old/, 'NoAnswer', 'newLogin'],
   // Authentication was enabled after the login.
   [/user name is empty/, 'Unauthenticated', 'newLogin'],
-  [/authentication failed/, 'Unauthenticated', 'none'],
   [/permission denied/, 'PermissionDenied', 'none'],
   [/no leader|leader changed|proposal dropped|for learner|not capable/, 'NoLeader', 'otherMember'],
   [/too many requests/, 'TooManyRequests', 'laterAttempt'],
