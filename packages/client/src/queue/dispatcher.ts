@@ -226,7 +226,7 @@ export class Dispatcher<T> {
     const dueStarts = this.#slots.findUnrecordedStarts().slice(0, this.#scale.apply(MAX_START_RECORDS));
     const unrecordedStarts = dueStarts.filter(({ claimList }) => claimList.registration === registration);
     const startedMs = context.clock.monotonicMs();
-    const round = { acks, unrecordedStarts, candidates, status: this.#status };
+    const round = { acks, unrecordedStarts, candidates, status: this.#status, hasBacklog: !this.#index.isLive };
     const claims = await this.#scale.attempt(this.#rounds.commit(round));
     if (claims === null) return this.#onTooLarge(round);
     this.#slots.onStartsRecorded(dueStarts);

@@ -28,6 +28,12 @@ import type { Registration, WorkerStatus } from './registry.ts';
 import { compare, getWithLimits, packOperations, readAtomically, when } from './transactions.ts';
 
 /**
+ * A claim of at most this many jobs also reads their small payloads, which saves a request. Every member executes such a
+ * read, so a separate one is cheaper for more jobs.
+ */
+const MAX_PAYLOADS_IN_CLAIM = 4;
+
+/**
  * The stored record of the jobs that one round tried to claim. A subkey called a *marker* flags a listed job
  * that the worker does not hold (see `claims.ts`).
  */
@@ -43,6 +49,8 @@ export interface Claim extends ListedJob {
   readonly claimList: ClaimList;
   /** The job's index in `claimList`. */
   readonly position: number;
+  /** Set if the claim's own transaction has read the payload. */
+  readonly storedPayload?: Entry | undefined;
 }
 
 export interface ClaimedJob extends Claim {
@@ -75,6 +83,8 @@ export interface Round {
   /** The jobs to try to claim. */
   readonly candidates: readonly (Candidate & ListedJob)[];
   readonly status: WorkerStatus;
+  /** With a backlog, the payloads are read beside the next page of the index, which costs no extra round trip. */
+  readonly hasBacklog: boolean;
 }
 
 export class RoundWriter {
@@ -95,37 +105,41 @@ export class RoundWriter {
   }
 
   /** Resolves with the claims that succeeded. Retries until the round commits or the registration is lost. */
-  async commit({ acks, unrecordedStarts, candidates, status }: Round): Promise<readonly Claim[]> {
+  async commit({ acks, unrecordedStarts, candidates, status, hasBacklog }: Round): Promise<readonly Claim[]> {
     const { keys, registration } = this.#scope;
     const { name, lease } = registration;
     const operations = unrecordedStarts.map(({ claimList, position }) => put(startedKey(claimList.key, position), ''));
     if (status !== this.#reportedStatus) operations.push(put(`${keys.workers}${name}`, status, { lease }));
     const listKey = `${keys.claims}${name}/${this.#roundNumber.toString(36)}/`;
-    if (candidates.length > 0) operations.push(this.#buildClaim(listKey, candidates));
-    let createdEntries: readonly Entry[] | null = null;
-    while (createdEntries === null) {
+    if (candidates.length > 0) operations.push(this.#buildClaim(listKey, candidates, hasBacklog));
+    let entries: readonly Entry[] | null = null;
+    while (entries === null) {
       const [deadLetters, ackOperations] = await Promise.all([this.#buildDeadLetters(acks), this.#buildAcks(acks)]);
       const allOperations = [...deadLetters.operations, ...ackOperations, ...operations];
-      createdEntries = await this.#send(deadLetters.conditions, allOperations, listKey);
+      entries = await this.#send(deadLetters.conditions, allOperations, listKey);
     }
-    const [storedList, ...markers] = createdEntries;
+    const entriesByKey = new Map(entries.map((each) => [each.key, each]));
+    const storedList = entriesByKey.get(listKey);
     this.#reportedStatus = status;
     for (const { claim } of acks) claim.claimList.unackedCount--;
     if (storedList === undefined) return [];
-    const lostClaimMarkers = new Set(markers.map((marker) => marker.key));
-    const unackedCount = candidates.length - lostClaimMarkers.size;
-    const list: ClaimList = { key: listKey, createRevision: storedList.createRevision, registration, unackedCount };
-    if (unackedCount === 0) this.#emptyLists.push(listKey);
-    return candidates
-      .map(({ entry, isStartRecorded }, position) => ({ claimList: list, position, entry, isStartRecorded }))
-      .filter(({ position }) => !lostClaimMarkers.has(markerKey(listKey, position)));
+    const list: ClaimList = { key: listKey, createRevision: storedList.createRevision, registration, unackedCount: 0 };
+    const claims = candidates
+      .map(({ entry, isStartRecorded }, position) => {
+        const storedPayload = entriesByKey.get(`${keys.payloads}${entry.job}`);
+        return { claimList: list, position, entry, isStartRecorded, storedPayload };
+      })
+      .filter(({ position }) => !entriesByKey.has(markerKey(listKey, position)));
+    list.unackedCount = claims.length;
+    if (claims.length === 0) this.#emptyLists.push(listKey);
+    return claims;
   }
 
   get hasEmptyLists(): boolean {
     return this.#emptyLists.length > 0;
   }
 
-  /** Reads the payloads of claimed jobs. The result has null for a job that was removed after its claim. */
+  /** Reads the payloads that the claims lack. The result has null for a job that was removed after its claim. */
   async loadPayloads(claims: readonly Claim[]): Promise<readonly (ClaimedJob | null)[]> {
     const { context, keys, registration } = this.#scope;
     const signal = registration.heldKey.leaseLostSignal;
@@ -139,14 +153,17 @@ export class RoundWriter {
       return new Map(subset.map((claim, index) => [claim, results[index]?.entries[0]]));
     };
     const [payloads, errors] = await Promise.all([
-      readAll(keys.payloads, claims),
+      readAll(
+        keys.payloads,
+        claims.filter(({ storedPayload }) => storedPayload === undefined),
+      ),
       readAll(
         keys.errors,
         claims.filter(({ entry }) => entry.hasError),
       ),
     ]);
     return claims.map((claim) => {
-      const storedPayload = payloads.get(claim);
+      const storedPayload = claim.storedPayload ?? payloads.get(claim);
       if (storedPayload === undefined) return null;
       return {
         ...claim,
@@ -158,7 +175,7 @@ export class RoundWriter {
   }
 
   /** Each job is claimed independently, so that losing one to another worker does not fail the rest. */
-  #buildClaim(listKey: string, candidates: Round['candidates']): Operation {
+  #buildClaim(listKey: string, candidates: Round['candidates'], hasBacklog: boolean): Operation {
     const { context, keys } = this.#scope;
     const isNotPaused = key(keys.paused).isAbsent();
     const putList = put(listKey, formatClaimList(candidates, context.clock.wallMs()));
@@ -167,10 +184,13 @@ export class RoundWriter {
     // The transaction reads back the keys that it writes, to reveal which branches ran. Reading single keys is much
     // cheaper than reading the list's range.
     const listOperations = [putList, getWithLimits(listKey, { keysOnly: true })];
-    if (candidates.length === 1) return when([isNotPaused, isUnclaimed(first)], [...listOperations, del(first.key)]);
+    const readsPayloads = !hasBacklog && candidates.length <= MAX_PAYLOADS_IN_CLAIM;
+    const take = ({ key: name, entry }: Candidate): Operation[] =>
+      readsPayloads && entry.bytes === undefined ? [del(name), get(`${keys.payloads}${entry.job}`)] : [del(name)];
+    if (candidates.length === 1) return when([isNotPaused, isUnclaimed(first)], [...listOperations, ...take(first)]);
     const claims = candidates.map((candidate, position) => {
       const marker = markerKey(listKey, position);
-      return when([isUnclaimed(candidate)], [del(candidate.key)], [put(marker, ''), get(marker)]);
+      return when([isUnclaimed(candidate)], take(candidate), [put(marker, ''), get(marker)]);
     });
     return when([isNotPaused], packOperations([...listOperations, ...claims]));
   }
@@ -233,7 +253,8 @@ export class RoundWriter {
 
   /**
    * Resolves with the round's claim list (see `claims.ts`) and its markers, or with an empty array if the round created
-   * no list. Resolves with null if any of `extraConditions` is false.
+   * no list. Any payloads are among them, unless the response was lost. Resolves with null if any of `extraConditions` is
+   * false.
    */
   async #send(
     extraConditions: readonly Condition[],
