@@ -56,11 +56,13 @@ const WORKLOADS: readonly Workload[] = [
       runOnLocal: (localSqlite, durationMs) => localSqlite.writesPerSecond(durationMs),
     }),
   ),
-  {
-    what: 'transactions, 64 at a follower',
-    runOnCluster: (cluster, durationMs) => cluster.writeAtFollower(0, 64, durationMs),
-    runOnLocal: (localSqlite, durationMs) => localSqlite.writesPerSecond(durationMs),
-  },
+  ...[1, 64].map(
+    (callers): Workload => ({
+      what: `transactions, ${callers} at a follower`,
+      runOnCluster: (cluster, durationMs) => cluster.writeAtFollower(0, callers, durationMs),
+      runOnLocal: (localSqlite, durationMs) => localSqlite.writesPerSecond(durationMs),
+    }),
+  ),
   {
     what: 'transactions, 64 over 3 members',
     async runOnCluster(cluster, durationMs) {

@@ -48,6 +48,10 @@ export class SqliteMember implements WritingMember {
     return this.host.status().leader;
   }
 
+  get logPosition(): WritingMember['logPosition'] {
+    return this.host.status();
+  }
+
   get isLeader(): boolean {
     return this.host.status().role === 'leader';
   }

@@ -74,7 +74,7 @@ export class BatchExecutor {
       this.calls.incarnation ||= (await member.propose(NEW_INCARNATION_COMMAND)).index;
       if (mayLag) await this.#catchUp();
       await this.#lock.catchUpIfIdle(shadow);
-      await this.#lock.withLock(member.closeSignal, () => this.#runBatches(machine));
+      await this.#lock.withLock(member.closeSignal, (lastIndex) => this.#runBatches(machine, lastIndex));
       return true;
     } catch (error) {
       if (!(error instanceof OperationError) && machine.isUsable && !member.closeSignal.aborted) {
@@ -93,8 +93,9 @@ export class BatchExecutor {
   }
 
   /** Runs under the lock. Returns false if a batch must run again. */
-  async #runBatches(machine: SqliteMachine): Promise<boolean> {
-    if (this.#member.leader !== this.#member.id)
+  async #runBatches(machine: SqliteMachine, leaderLastIndex: number): Promise<boolean> {
+    // Catching up only avoids a rerun, because a batch on an outdated state has no effect (B1 in SPEC.md).
+    if (this.#member.leader !== this.#member.id && this.#member.logPosition.appliedIndex < leaderLastIndex)
       await this.#catchUp({ timeoutMs: this.#lastCatchUpMs + CATCH_UP_MARGIN_MS });
     const deadlineMs = this.#member.clock.nowMs() + HOLD_BUDGET_MS;
     for (

@@ -6,7 +6,9 @@ import { type CallId, readCallId, writeCallId } from './call.ts';
 export type LockFrame =
   /** `allowanceMs` is how long the member may be silent, or 0 for the leader's default. 0.3.0 ignores it. */
   | { readonly type: 'LockRequest'; readonly requestId: number; readonly allowanceMs: number }
-  | { readonly type: 'LockGrant' | 'LockRelease'; readonly requestId: number };
+  /** `lastIndex` is the end of the leader's log. Releases up to 0.6.0 neither send nor read it. */
+  | { readonly type: 'LockGrant'; readonly requestId: number; readonly lastIndex?: number }
+  | { readonly type: 'LockRelease'; readonly requestId: number };
 
 /** A member of 0.3.0 sends each `Call` to the leader. On `UnknownTransaction`, it runs the call itself. */
 export type Frame = LockFrame | { readonly type: 'Call' | 'UnknownTransaction'; readonly id: CallId };
@@ -19,6 +21,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
   if ('id' in frame) writeCallId(writer, frame.id);
   else writer.varint(frame.requestId);
   if (frame.type === 'LockRequest') writer.varint(frame.allowanceMs);
+  if (frame.type === 'LockGrant' && frame.lastIndex !== undefined) writer.varint(frame.lastIndex);
   return writer.finish();
 }
 
@@ -30,6 +33,7 @@ export function decodeFrame(bytes: Uint8Array): Frame | null {
     if (type === undefined) return null;
     if (type === 'Call' || type === 'UnknownTransaction') return { type, id: readCallId(reader) };
     const requestId = reader.varint();
+    if (type === 'LockGrant' && reader.remaining > 0) return { type, requestId, lastIndex: reader.varint() };
     if (type !== 'LockRequest') return { type, requestId };
     return { type, requestId, allowanceMs: reader.remaining > 0 ? reader.varint() : 0 };
   } catch (error) {

@@ -20,13 +20,13 @@ interface LockRequest {
 
 /** The leader's side of the lock. */
 export class LockGrantor {
-  readonly #send: (to: number, frame: LockFrame) => void;
+  readonly #sendGrant: (to: number, requestId: number) => void;
   readonly #defaultAllowanceMs: number;
   /** The requests by member, in FIFO order. The first one holds the lock. */
   readonly #requests = new Map<number, LockRequest & { readonly renewedAtMs: number }>();
 
-  constructor(send: (to: number, frame: LockFrame) => void, electionTimeoutMs: number) {
-    this.#send = send;
+  constructor(sendGrant: (to: number, requestId: number) => void, electionTimeoutMs: number) {
+    this.#sendGrant = sendGrant;
     this.#defaultAllowanceMs = Math.max(2 * electionTimeoutMs, MIN_ALLOWANCE_MS);
   }
 
@@ -56,7 +56,7 @@ export class LockGrantor {
 
   #grant(): void {
     const [first] = this.#requests;
-    if (first !== undefined) this.#send(first[0], { type: 'LockGrant', requestId: first[1].requestId });
+    if (first !== undefined) this.#sendGrant(first[0], first[1].requestId);
   }
 }
 
@@ -68,7 +68,7 @@ export class WriteLock {
   readonly #clock: Clock;
   readonly #sendToLeader: (frame: LockFrame) => void;
   /** The local queue. The first waiter has requested the lock from the leader, or holds it. */
-  readonly #waiters: { readonly requestId: number; readonly grant: () => void }[] = [];
+  readonly #waiters: { readonly requestId: number; readonly grant: (lastIndex: number) => void }[] = [];
   /** The work that `catchUpIfIdle` is running under the local mutex, or null. */
   #localWork: Promise<unknown> | null = null;
   /** Starts at a random value, so that a grant for an earlier incarnation is ignored. */
@@ -83,13 +83,13 @@ export class WriteLock {
   }
 
   /**
-   * Runs `work` while holding the lock. Throws if the signal aborts before the lock is granted. `work`
-   * returns whether it succeeded. Until it does, this member asks for twice its longest silence, which at least doubles
-   * an allowance that was too short.
+   * Runs `work` while holding the lock. Throws if the signal aborts before the lock is granted. `work` gets the end of
+   * the leader's log at the grant, or Infinity if the leader did not say, and returns whether it succeeded. Until it does,
+   * this member asks for twice its longest silence, which at least doubles an allowance that was too short.
    */
-  async withLock(signal: AbortSignal, work: () => Promise<boolean>): Promise<boolean> {
+  async withLock(signal: AbortSignal, work: (lastIndex: number) => Promise<boolean>): Promise<boolean> {
     signal.throwIfAborted();
-    const { promise, resolve } = Promise.withResolvers<void>();
+    const { promise, resolve } = Promise.withResolvers<number>();
     const waiter = { requestId: this.#nextRequestId++, grant: resolve };
     if (this.#waiters.push(waiter) === 1) {
       this.#renewedAtMs = this.#clock.nowMs();
@@ -97,9 +97,9 @@ export class WriteLock {
     }
     let hasSucceeded = false;
     try {
-      await raceDeadline(this.#clock, { signal }, promise);
+      const lastIndex = await raceDeadline(this.#clock, { signal }, promise);
       if (this.#localWork !== null) await this.#localWork;
-      hasSucceeded = await work();
+      hasSucceeded = await work(lastIndex);
       return hasSucceeded;
     } finally {
       const position = this.#waiters.indexOf(waiter);
@@ -142,8 +142,8 @@ export class WriteLock {
     this.#renewedAtMs = nowMs;
   }
 
-  onGrant(requestId: number): void {
+  onGrant(requestId: number, lastIndex = Infinity): void {
     const [first] = this.#waiters;
-    if (first?.requestId === requestId) first.grant();
+    if (first?.requestId === requestId) first.grant(lastIndex);
   }
 }

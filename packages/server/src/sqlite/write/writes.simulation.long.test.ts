@@ -74,6 +74,10 @@ class Member {
   isConnected = () => true;
   transferLeadership = async () => undefined;
 
+  get logPosition() {
+    return { lastIndex: this.cluster.log.length, appliedIndex: this.#results.length };
+  }
+
   connect(onFrame, onLeaderChange) {
     Object.assign(this, { onFrame, onLeaderChange });
     const deliver = (to, frame) => this.cluster.members[to - 1].onFrame(this.id, frame);
@@ -189,4 +193,26 @@ it.each([1_200, 3_000])('a follower writes although a round trip takes %i ms', a
   const result = follower.router.pendingCalls.call(run, {}).catch(({ code }) => code);
   await clock.advance(31_000);
   expect(await result).toBe(1);
+});
+
+it.each([
+  ['needs no read barrier if it has applied the log of the leader', 0, 0],
+  ['catches up if the log of the leader is longer', 1, 1],
+  ['catches up if the leader is too old to name the end of its log', undefined, 1],
+])('a follower that gets the lock %s', async (_, extraEntries, barrierCount) => {
+  const simulation = new Simulation(1);
+  simulation.isFaulty = false;
+  const cluster = { log: [], members: [] };
+  cluster.members = [1, 2].map((id) => new Member(id, simulation, cluster));
+  const [leader, follower] = cluster.members;
+  vi.spyOn(leader, 'logPosition', 'get').mockImplementation(() => ({
+    lastIndex: extraEntries === undefined ? undefined : cluster.log.length + extraEntries,
+  }));
+  const readBarrier = vi.spyOn(follower, 'readBarrier');
+  const propose = vi.spyOn(follower, 'propose');
+  const result = follower.router.pendingCalls.call(() => 'done', {});
+  await simulation.clock.advance(1_000);
+  expect(await result).toBe('done');
+  // Each proposal of this fake member ends with a barrier.
+  expect(readBarrier.mock.calls.length - propose.mock.calls.length).toBe(barrierCount);
 });

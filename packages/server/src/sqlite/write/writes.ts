@@ -21,7 +21,10 @@ export class WriteRouter {
     this.lock = new WriteLock(member.clock, (frame) => {
       if (member.leader !== 0) this.#send(member.leader, frame);
     });
-    this.#grantor = new LockGrantor((to, frame) => this.#send(to, frame), member.electionTimeoutMs);
+    this.#grantor = new LockGrantor(
+      (to, requestId) => this.#send(to, { type: 'LockGrant', requestId, lastIndex: member.logPosition.lastIndex }),
+      member.electionTimeoutMs,
+    );
     this.pendingCalls = new BatchExecutor(member, this.lock).calls;
     const onLeaderChange = (): void => {
       this.#grantor.clear();
@@ -37,7 +40,7 @@ export class WriteRouter {
 
   #onFrame(from: number, frame: Frame | null): void {
     if (frame === null || this.#member.closeSignal.aborted) return;
-    if (frame.type === 'LockGrant') return this.lock.onGrant(frame.requestId);
+    if (frame.type === 'LockGrant') return this.lock.onGrant(frame.requestId, frame.lastIndex);
     if (this.#member.leader !== this.#member.id) return;
     if (frame.type === 'Call') this.#send(from, { type: 'UnknownTransaction', id: frame.id });
     else if (frame.type === 'LockRequest') this.#grantor.onRequest(from, frame, this.#member.clock.nowMs());

@@ -15,6 +15,7 @@ export interface WritingMember {
   readonly closeSignal: AbortSignal;
   /** The leader's id, or 0 if none is known. */
   readonly leader: number;
+  readonly logPosition: { readonly lastIndex: number; readonly appliedIndex: number };
   /** The state machine if it is ready to create batches, otherwise null. */
   readonly writableMachine: SqliteMachine | null;
   readonly proposalWindow?: ProposalWindow | undefined;
