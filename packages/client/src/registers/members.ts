@@ -11,7 +11,7 @@ import { SLOW_CALL_MS, SLOW_FACTOR } from '../transport/http2/call-history.ts';
 import { dialInTurn, openConnection } from '../transport/http2/dialer.ts';
 import type { Endpoint } from '../transport/http2/endpoints.ts';
 import { type FailoverOptions, toConnectError } from '../transport/http2/failover.ts';
-import type { MemberConnection } from '../transport/http2/member-connection.ts';
+import { type MemberConnection, OTHER_CLUSTER } from '../transport/http2/member-connection.ts';
 import { type CallEnvironment, type MemberSource, SERVICE } from './member-source.ts';
 
 const PROBE_TIMEOUT_MS = 2_000;
@@ -168,7 +168,7 @@ export class RegisterMembers implements MemberSource {
     )
       return known;
     known?.retire();
-    const { tls, user, clock, closeSignal } = this.#options;
+    const { endpoints, tls, user, clock, closeSignal } = this.#options;
     // A login would need the leader, so each request carries the password.
     const credentials = user && Buffer.from(`${user.name}:${user.password}`).toString('base64');
     const connection = await openConnection(tls, {
@@ -178,7 +178,11 @@ export class RegisterMembers implements MemberSource {
         metadata: credentials === undefined ? {} : { authorization: `Basic ${credentials}` },
         probe: async (grpc, timeoutMs) => {
           const sentAtMs = clock.monotonicMs();
-          const { wallMs, isInMinority, isSlow } = await checkReady(grpc, endpoint, timeoutMs);
+          const { wallMs, isInMinority, isSlow } = await checkReady(
+            grpc,
+            endpoint.clusterId ?? endpoints.clusterId,
+            timeoutMs,
+          );
           const nowMs = clock.monotonicMs();
           const times = { clockOffsetMs: Number(wallMs) - nowMs, roundTripMs: nowMs - sentAtMs };
           this.#reports.set(endpoint.address, { ...times, isInMinority, isSlow });
@@ -186,7 +190,7 @@ export class RegisterMembers implements MemberSource {
       },
       onUnhealthy: (unhealthy) => this.leave(unhealthy),
     });
-    this.#options.endpoints.hasConnected = true;
+    endpoints.hasConnected = true;
     this.#connections.set(endpoint.address, connection);
     if (closeSignal.aborted) connection.close();
     return connection;
@@ -207,11 +211,11 @@ function toDialError(endpoints: readonly Endpoint[], causes: readonly unknown[])
   });
 }
 
-/** Sends no credentials, because a discovered address may lead to a member of another cluster. */
-async function checkReady(grpc: GrpcClient, endpoint: Endpoint, timeoutMs: number): Promise<StatusResponse> {
+/** Sends no credentials, because the address may lead to another cluster than `clusterId`, which is 0n if unknown. */
+async function checkReady(grpc: GrpcClient, clusterId: bigint, timeoutMs: number): Promise<StatusResponse> {
   const status = StatusResponse.decode(await grpc.call(`${SERVICE}/Status`, new Uint8Array(0), { timeoutMs }));
-  const isOtherCluster = endpoint.clusterId !== null && endpoint.clusterId !== status.clusterId;
-  const reason = isOtherCluster ? 'it belongs to another cluster' : (status.notReady ?? status.failure);
+  const isOtherCluster = clusterId !== 0n && clusterId !== status.clusterId;
+  const reason = isOtherCluster ? OTHER_CLUSTER : (status.notReady ?? status.failure);
   if (reason !== undefined) throw new GrpcError(GrpcCode.unavailable, reason, { neverSent: true });
   return status;
 }

@@ -41,6 +41,8 @@ export class ScriptedServer {
   memberListResponseCount = 0;
   /** Number of upcoming member list requests that fail with "no leader", as during an election. */
   remainingNoLeaderErrors = 0;
+  /** The error with which every login fails, if any. */
+  loginError: GrpcError | null = null;
   /** The error with which every read fails, if any. */
   readError: GrpcError | null = null;
   /** The error with which every put and transaction fails. */
@@ -84,7 +86,7 @@ export class ScriptedServer {
   #serve(path: string | undefined, request: Uint8Array, call: ServerCall): void {
     switch (path) {
       case '/etcdserverpb.Auth/Authenticate':
-        return call.reply(this.#logIn(request));
+        return this.loginError === null ? call.reply(this.#logIn(request)) : call.end(this.loginError);
       case '/etcdserverpb.Cluster/MemberList':
         if (this.remainingNoLeaderErrors-- > 0)
           return call.end(new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader'));

@@ -2,6 +2,7 @@
  * The addresses of a cluster's members: those that the caller configured, and those discovered from the member list.
  */
 import { misuseError, redactAddress } from '../../support/error.ts';
+import { warnOnce } from '../../support/warnings.ts';
 
 export interface Endpoint {
   /** HOST:PORT, as in errors and events. */
@@ -30,6 +31,8 @@ export class Endpoints {
   preferredAddress: string | null = null;
   /** Whether any member was ever reached, which shows that the client's settings are right. */
   hasConnected = false;
+  /** The id of the cluster that the client uses, or 0n if it is unknown. */
+  clusterId = 0n;
 
   /** Throws `Misused` if an address is malformed. */
   constructor(addresses: readonly string[], hasTls: boolean, random: () => number) {
@@ -81,7 +84,17 @@ export class Endpoints {
     this.#lastFailureByAddress.set(address, ++this.#failureCount);
   }
 
-  onConnected({ address }: Endpoint): void {
+  isOtherCluster(clusterId: bigint): boolean {
+    return this.clusterId !== 0n && clusterId !== 0n && clusterId !== this.clusterId;
+  }
+
+  onConnected({ address }: Endpoint, clusterId: bigint): void {
+    if (this.isOtherCluster(clusterId)) {
+      const problem = `Polder's client now uses another cluster, at ${address}, because its own does not answer`;
+      const remedy = 'Unless you have restored or replaced the cluster, correct the address and restart this process';
+      warnOnce('ClusterChanged', String(clusterId), `${problem}. ${remedy}.`);
+    }
+    if (clusterId !== 0n) this.clusterId = clusterId;
     this.hasConnected = true;
     this.#lastFailureByAddress.delete(address);
   }

@@ -11,7 +11,7 @@ import { classifyFailure } from '../remote/failure.ts';
 import { dialInTurn, openConnection } from './dialer.ts';
 import type { Endpoint, Endpoints } from './endpoints.ts';
 import type { MemberComparison, MemberComparisonOptions } from './member-comparison.ts';
-import type { MemberConnection } from './member-connection.ts';
+import { type MemberConnection, OTHER_CLUSTER } from './member-connection.ts';
 
 /**
  * How often the member list is refreshed. If all known members are replaced within this time, the client can no longer
@@ -23,6 +23,11 @@ const SMALL_CLUSTER_DISCOVERY_INTERVAL_MS = 1_000;
 const DISCOVERY_TIMEOUT_MS = 2_000;
 /** A member that failed is dialed again after this time, even if another one's name lookup is still pending. */
 const REDIAL_MS = 3_000;
+/**
+ * A configured address may lead to another cluster by mistake, or because a backup was restored. So the client accepts
+ * that cluster only if its own has not answered for longer than an election takes.
+ */
+const OWN_CLUSTER_WAIT_MS = 3_000;
 
 const CODES_BY_RELEVANCE: readonly ErrorCode[] = ['Unauthenticated', 'NoLeader', 'NotTrusted'];
 
@@ -58,8 +63,8 @@ export class Failover {
   #comparison: Promise<MemberComparison> | null = null;
   /** The connection to a slow member that was just left. Its token spares the next connection a login. */
   #abandoned: MemberConnection | undefined;
-  #clusterId = 0n;
   #isReconnecting = false;
+  #disconnectedAtMs = 0;
 
   constructor(options: FailoverOptions) {
     this.#options = options;
@@ -67,7 +72,7 @@ export class Failover {
 
   /** The cluster id of the newest connection, or 0n if it is unknown. */
   get clusterId(): bigint {
-    return this.#clusterId;
+    return this.#options.endpoints.clusterId;
   }
 
   /** The last error of each member, by address. */
@@ -170,6 +175,7 @@ export class Failover {
   async #reconnect(): Promise<void> {
     if (this.#isReconnecting || this.#closeController.signal.aborted) return;
     this.#isReconnecting = true;
+    this.#disconnectedAtMs = this.#options.clock.monotonicMs();
     const backoff = new Backoff(this.#options.clock);
     const failures = new FailureStreak(this.#options.clock);
     while (!this.#closeController.signal.aborted) {
@@ -209,9 +215,14 @@ export class Failover {
   }
 
   async #dial(endpoint: Endpoint): Promise<MemberConnection> {
-    const { endpoints } = this.#options;
+    const { endpoints, clock } = this.#options;
     try {
       const connection = await this.#open(endpoint, this.#abandoned);
+      const mayChangeCluster = clock.monotonicMs() - this.#disconnectedAtMs >= OWN_CLUSTER_WAIT_MS;
+      if (endpoints.isOtherCluster(connection.clusterId) && !mayChangeCluster) {
+        connection.close();
+        throw new GrpcError(GrpcCode.unavailable, OTHER_CLUSTER, { neverSent: true });
+      }
       this.#failures.delete(endpoint.address);
       return connection;
     } catch (error) {
@@ -223,9 +234,10 @@ export class Failover {
 
   #open(endpoint: Endpoint, loginFrom?: MemberConnection): Promise<MemberConnection> {
     const { tls, user, needsLeader } = this.#options;
+    const { clusterId } = this;
     const onUnhealthy = (connection: MemberConnection, reason: string): void => this.failOver(connection, reason);
     const onSlowCall = (connection: MemberConnection): void => this.#onSlowCall(connection);
-    return openConnection(tls, { endpoint, user, needsLeader, loginFrom, onUnhealthy, onSlowCall });
+    return openConnection(tls, { endpoint, clusterId, user, needsLeader, loginFrom, onUnhealthy, onSlowCall });
   }
 
   #onSlowCall(connection: MemberConnection): void {
@@ -250,8 +262,7 @@ export class Failover {
     if (this.#closeController.signal.aborted) return connection.close();
     const { endpoints } = this.#options;
     const { endpoint, clusterId } = connection;
-    this.#clusterId = clusterId;
-    endpoints.onConnected(endpoint);
+    endpoints.onConnected(endpoint, clusterId);
     // A previous connection can still be current here only if it has reached its stream limit.
     this.#current?.retire();
     this.#current = connection;
@@ -273,6 +284,8 @@ export class Failover {
   async #discoverMembers(connection: MemberConnection): Promise<void> {
     const { endpoints, clock, isStatic } = this.#options;
     while (this.#current === connection) {
+      // A proxy can change its backends while the connection lasts.
+      if (endpoints.isOtherCluster(connection.clusterId)) return this.failOver(connection, OTHER_CLUSTER);
       if (isStatic !== true) endpoints.setDiscovered(connection.addresses, connection.clusterId);
       const isSmall = isStatic !== true && [1, 2].includes(connection.addresses.length);
       const intervalMs = isSmall ? SMALL_CLUSTER_DISCOVERY_INTERVAL_MS : DISCOVERY_INTERVAL_MS;

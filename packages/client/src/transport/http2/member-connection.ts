@@ -28,6 +28,7 @@ const LOGIN_TIMEOUT_MS = 5_000;
 const REQUIRE_LEADER_METADATA = { hasleader: 'true' };
 const EMPTY_BYTES = new Uint8Array(0);
 const FIRST_KEY = new Uint8Array([0]);
+export const OTHER_CLUSTER = 'it belongs to another cluster';
 
 type Metadata = Readonly<Record<string, string>>;
 
@@ -40,6 +41,8 @@ export interface MemberCallOptions {
 
 export interface DialOptions {
   readonly endpoint: Endpoint;
+  /** The cluster that the client uses, if it is known. A login that another cluster refuses proves nothing. */
+  readonly clusterId?: bigint;
   /** `{}` trusts Node's CAs, and undefined disables TLS. */
   readonly tls: Certificates | undefined;
   readonly user: User | undefined;
@@ -85,7 +88,7 @@ export class MemberConnection {
 
   /** Connects, logs in, and checks that the member has a leader. Throws a GrpcError. */
   static async open(dialOptions: DialOptions): Promise<MemberConnection> {
-    const { endpoint, tls, leaderless } = dialOptions;
+    const { endpoint, clusterId = 0n, tls, leaderless } = dialOptions;
     const connection = new MemberConnection(
       await GrpcClient.connect(endpoint.host, endpoint.port, CONNECT_TIMEOUT_MS, tls),
       dialOptions,
@@ -99,9 +102,12 @@ export class MemberConnection {
         isAnonymous ? connection.readFirstKey(CONNECT_TIMEOUT_MS, true) : null,
       ]);
       return connection;
-    } catch (error) {
+    } catch (cause) {
+      const error = connection.#explain(cause);
+      const isRefused = error instanceof GrpcError && classifyFailure(error).code === 'Unauthenticated';
+      if (isRefused && clusterId !== 0n) await connection.#checkCluster(clusterId).finally(() => connection.close());
       connection.close();
-      throw connection.#explain(error);
+      throw error;
     }
   }
 
@@ -243,7 +249,7 @@ export class MemberConnection {
         signal: timeoutController.signal,
       })) {
         if (WatchResponse.decode(response).header?.clusterId === clusterId) return;
-        reason = 'it belongs to another cluster';
+        reason = OTHER_CLUSTER;
         break;
       }
     } catch (error) {

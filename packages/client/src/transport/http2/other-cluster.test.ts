@@ -1,0 +1,79 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { connectBasicStore } from '../../connect/connect.ts';
+import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import { type Clock, systemClock } from '../../support/clock.ts';
+import { ScriptedServer } from '../../testing/scripted-server.ts';
+
+const LONG_TIMEOUT = { timeout: '60s' };
+const REFUSAL = new GrpcError(GrpcCode.invalidArgument, 'etcdserver: authentication failed');
+let lastClusterId = 1n;
+
+/** Connects to two addresses, of which the second belongs to another cluster. Time passes only by `advance`. */
+async function connectToTwoClusters() {
+  const [own, other] = [await ScriptedServer.start(), await ScriptedServer.start()];
+  Object.assign(other, { clusterId: ++lastClusterId, revision: 99 });
+  let nowMs = 0;
+  const clock: Clock = {
+    ...systemClock,
+    random: () => 0,
+    monotonicMs: () => nowMs,
+    sleep: (ms, ...more) => systemClock.sleep(Math.min(ms, 250), ...more),
+  };
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  const options = { ...LONG_TIMEOUT, user: { name: 'ann', password: 'secret' } };
+  other.remainingNoLeaderErrors = Infinity;
+  const store = await connectBasicStore([own.address, other.address], options, clock);
+  other.remainingNoLeaderErrors = 0;
+  onTestFinished(async () => {
+    warn.mockRestore();
+    await store.close();
+    await Promise.all([own.close(), other.close()]);
+  });
+  /** Lets the own cluster lose its leader, until the client has dialed the other one twice. */
+  const loseLeader = async () => {
+    const { connectionCount } = other;
+    own.remainingNoLeaderErrors = Infinity;
+    await expect.poll(() => other.connectionCount, { timeout: 20_000 }).toBeGreaterThan(connectionCount + 1);
+  };
+  const readRevision = async () => (await store.get('a', LONG_TIMEOUT)).revision;
+  const listWarnings = () => warn.mock.calls.map(([, { code }]) => code);
+  return { own, other, loseLeader, readRevision, listWarnings, advance: (ms: number) => (nowMs += ms) };
+}
+
+it('waits for an election in its own cluster, although an address leads to another', async () => {
+  const { own, loseLeader, readRevision, listWarnings } = await connectToTwoClusters();
+  await loseLeader();
+  const revision = readRevision();
+  own.remainingNoLeaderErrors = 0;
+  expect([await revision, listWarnings()]).toEqual([own.revision, []]);
+});
+
+it('moves to another cluster if its own stays away, as after a restore, and warns', async () => {
+  const { other, loseLeader, readRevision, listWarnings, advance } = await connectToTwoClusters();
+  await loseLeader();
+  advance(3_000);
+  expect([await readRevision(), listWarnings()]).toEqual([other.revision, ['ClusterChanged']]);
+});
+
+it('keeps trying if another cluster refuses its login', async () => {
+  const { own, other, loseLeader, readRevision } = await connectToTwoClusters();
+  other.loginError = REFUSAL;
+  await loseLeader();
+  const revision = readRevision();
+  await loseLeader();
+  own.remainingNoLeaderErrors = 0;
+  expect(await revision).toBe(own.revision);
+});
+
+it('fails if its own cluster refuses its login', async () => {
+  const { own, loseLeader, readRevision } = await connectToTwoClusters();
+  own.loginError = REFUSAL;
+  await loseLeader();
+  await expect(readRevision()).rejects.toMatchObject({ code: 'Unauthenticated' });
+});
+
+it('warns if the cluster behind an open connection changes, as behind a proxy', async () => {
+  const { own, other, listWarnings, advance } = await connectToTwoClusters();
+  own.clusterId = other.clusterId;
+  await expect.poll(() => (advance(1_000), listWarnings()), { timeout: 20_000 }).toEqual(['ClusterChanged']);
+});
