@@ -12,6 +12,8 @@ test.each([
   ['a transaction that only reads waits with the reads', 'KV/Txn', encodeTxn(range), 'read'],
   ['a transaction that may write waits with the writes', 'KV/Txn', encodeTxn(put), 'write'],
   ['a malformed transaction waits with the writes', 'KV/Txn', Uint8Array.of(0x12, 9), 'write'],
+  ['a JSON transaction that only reads waits with the reads', 'KV/Txn', '{"success":[{"requestRange":{}}]}', 'read'],
+  ['a JSON transaction that may write waits with the writes', 'KV/Txn', '{"failure":[{"request_put":{}}]}', 'write'],
   ['a revocation does not wait', 'Lease/LeaseRevoke', EMPTY, undefined],
 ])('%s', (_, method, message, expected) => {
   expect(findScheduler({ read: 'read', write: 'write' } as never, `/etcdserverpb.${method}`, message)).toBe(expected);

@@ -2,18 +2,20 @@
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import type { CallScheduler, CallSchedulers } from '../host/call-scheduler.ts';
 
-/** Returns undefined for a call that starts at once. */
-export type FindScheduler = (path: string, message: Uint8Array) => CallScheduler | undefined;
+/** Takes the request as protobuf or as JSON. Returns undefined for a call that starts at once. */
+export type FindScheduler = (path: string, message: Uint8Array | string) => CallScheduler | undefined;
 
 /** The field numbers of `TxnRequest.success` and `failure`. */
 const OPERATION_FIELDS = [2, 3];
 /** The first byte of a `RequestOp` that holds a range. */
 const RANGE_TAG = 0x0a;
+/** The other fields of a `RequestOp` in JSON, in both spellings. */
+const NON_RANGE_FIELD = /"request(?:_put|Put|_delete_range|DeleteRange|_txn|Txn)"/;
 
 export function findScheduler(
   { read, write }: CallSchedulers,
   path: string,
-  message: Uint8Array,
+  message: Uint8Array | string,
 ): CallScheduler | undefined {
   switch (path) {
     case '/etcdserverpb.KV/Range':
@@ -30,7 +32,8 @@ export function findScheduler(
 }
 
 /** Does not decode the transaction, because it may yet be rejected. */
-function hasOnlyRanges(message: Uint8Array): boolean {
+function hasOnlyRanges(message: Uint8Array | string): boolean {
+  if (typeof message === 'string') return !NON_RANGE_FIELD.test(message);
   try {
     for (const reader = new BinaryReader(message); reader.pos < reader.len; ) {
       const [field] = reader.tag();

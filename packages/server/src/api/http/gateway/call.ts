@@ -82,18 +82,22 @@ export class JsonCall {
     handle: Extract<GrpcMethod, { type: 'unary' }>['handle'],
     findScheduler: FindScheduler | undefined,
   ): Promise<void> {
-    const message = this.#encodeRequest(await this.#readSingleRequest());
+    const json = await this.#readSingleRequest();
     const { signal } = this.#abortController;
     const { headers } = this.#request;
-    const execute = async () =>
-      withCallerContext(headers, () => handle(message, signal, this.#timeoutMs, toMetadata(headers)));
+    // Converting a request costs more than executing it, so that waits for the call's turn too.
+    const execute = async () => {
+      signal.throwIfAborted();
+      const message = this.#encodeRequest(json);
+      return withCallerContext(headers, () => handle(message, signal, this.#timeoutMs, toMetadata(headers)));
+    };
     const result = await new Promise<Uint8Array | LongResponse>((resolve, reject) => {
       const start = (): void => resolve(execute());
-      const scheduler = findScheduler?.(this.#path, message);
+      const scheduler = findScheduler?.(this.#path, json);
       if (scheduler === undefined) return start();
       const timeoutMs = this.#startedMs + (this.#timeoutMs ?? Number.POSITIVE_INFINITY) - performance.now();
       scheduler.add(this.#request.socket, {
-        bytes: message.length,
+        bytes: json.length,
         timeoutMs,
         start,
         reject: () => reject(TOO_MANY_REQUESTS),

@@ -71,6 +71,14 @@ describe('misbehaving and failing clients of the JSON gateway', () => {
   const put = (key: string, value: Uint8Array): Promise<unknown> =>
     store.propose({ type: 'put', key: utf8(key), value });
 
+  test('a request is not parsed before its turn', async () => {
+    const findScheduler = () => ({ add: (_: object, call: { reject(): void }) => call.reject() }) as never;
+    const onBug = (error: unknown): void => void internalErrors.push(error);
+    await listener.close();
+    listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, onBug, findScheduler });
+    expect((await post('/v3/kv/txn', '{"success":}')).status).toBe(429);
+  });
+
   test('an invalid request gets an error and changes nothing', async () => {
     const deeplyNested = `${'{"success":[{"request_txn":'.repeat(10_000)}{}${'}]}'.repeat(10_000)}`;
     const invalidRequests = [
