@@ -43,6 +43,12 @@ it.each([
   expect(await outcomes).toEqual(Array(100).fill('TooManyRequests notApplied').fill('applied', 0, count));
 });
 
+it('blames the burst for a write that waited in the client, even if its whole timeout has passed', async () => {
+  const outcomes = createMember().burst(2_049, 0, { timeout: 10 });
+  await vi.runAllTimersAsync();
+  expect((await outcomes).at(-1)).toBe('TooManyRequests notApplied');
+});
+
 it('sends an overloaded member few writes at once, until the burst is over', async () => {
   const { call, burst } = createMember();
   const overloaded = new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: too many requests');

@@ -126,10 +126,10 @@ class Call {
   async waitForPermit(limiter: CallLimiter, bytes: number): Promise<void> {
     const waitMs = this.#remainingMs() - Math.min(RESERVE_MS, this.#timeoutMs / 2);
     if (await limiter.wait(bytes, waitMs, this.#signal)) return;
-    this.#throwIfAbortedOrTimedOut('notApplied');
+    this.#throwIfAborted('notApplied');
     // Without a connection, the calls ahead are stuck for another reason than overload.
     const failure = this.#connections.usableConnection === null ? this.#connections.connectFailure : null;
-    const text = failure?.message ?? 'too many requests are waiting. Make fewer at once';
+    const text = failure?.message ?? 'too many requests are waiting. Make fewer at once, or raise their timeout';
     throw toClientError({ code: unknownAsNoAnswer(failure?.code ?? 'TooManyRequests'), text }, 'notApplied');
   }
 
@@ -195,12 +195,16 @@ class Call {
     );
   }
 
-  /** Throws if the store is closed, the caller has aborted, or the timeout has expired. */
   #throwIfAbortedOrTimedOut(outcome: Outcome): void {
+    this.#throwIfAborted(outcome);
+    if (this.#remainingMs() <= 0) throw this.#timeoutError(outcome);
+  }
+
+  /** Throws if the store is closed, or the caller has aborted. */
+  #throwIfAborted(outcome: Outcome): void {
     if (this.#closeSignal.aborted)
       throw new ClientError('Closed', outcome, `The store was closed. ${describeOutcome(outcome)}`);
     if (this.#signal?.aborted === true) throw abortError(this.#signal, outcome);
-    if (this.#remainingMs() <= 0) throw this.#timeoutError(outcome);
   }
 
   #timeoutError(outcome: Outcome): ClientError {
