@@ -94,10 +94,11 @@ class KeepAliveCalls {
     }
   }
 
-  /** A slow link or a blocked event loop is no reason to fail over: a new connection costs several round trips. */
+  /** A slow link or a blocked event loop is no reason to fail over, nor is a wait that is shorter than connecting anew. */
   async #isLost(keepAlive: UnansweredKeepAlive): Promise<boolean> {
     if (keepAlive.hasFailed) return true;
-    if (this.#clock.monotonicMs() - keepAlive.sentAtMs <= keepAlive.connection.responseTimeoutMs) return false;
+    const { responseTimeoutMs, openingMs } = keepAlive.connection;
+    if (this.#clock.monotonicMs() - keepAlive.sentAtMs <= Math.max(responseTimeoutMs, openingMs)) return false;
     await new Promise<void>((resolve) => runAfterPendingIo(resolve));
     return this.#unanswered === keepAlive;
   }

@@ -64,6 +64,8 @@ export class MemberConnection {
   clusterId = 0n;
   /** The cluster's client addresses. */
   addresses: readonly string[] = [];
+  /** How long it took to open this connection, with the name lookup and the login. */
+  openingMs = 0;
   readonly history = new CallHistory();
   readonly #grpc: GrpcClient;
   readonly #options: DialOptions;
@@ -89,6 +91,7 @@ export class MemberConnection {
   /** Connects, logs in, and checks that the member has a leader. Throws a GrpcError. */
   static async open(dialOptions: DialOptions): Promise<MemberConnection> {
     const { endpoint, clusterId = 0n, tls, leaderless } = dialOptions;
+    const startMs = performance.now();
     const connection = new MemberConnection(
       await GrpcClient.connect(endpoint.host, endpoint.port, CONNECT_TIMEOUT_MS, tls),
       dialOptions,
@@ -101,6 +104,7 @@ export class MemberConnection {
         // etcd serves its member list without authentication.
         isAnonymous ? connection.readFirstKey(CONNECT_TIMEOUT_MS, true) : null,
       ]);
+      connection.openingMs = performance.now() - startMs;
       return connection;
     } catch (cause) {
       const error = connection.#explain(cause);

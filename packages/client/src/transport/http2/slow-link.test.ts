@@ -39,13 +39,16 @@ test.each([
 });
 
 /** Opens a connection over a slow link. The member needs `serviceMs` for every request but the member list. */
-async function openSlowConnection(serviceMs: number) {
+async function openSlowConnection(serviceMs: number, lookupMs = 0) {
   const call = (method: string, _: Uint8Array, { timeoutMs }: CallOptions) =>
     new Promise((resolve, reject) => {
       setTimeout(() => resolve(EMPTY), ROUND_TRIP_MS + (/MemberList|Range/.test(method) ? 0 : serviceMs));
       setTimeout(() => reject(new GrpcError(GrpcCode.deadlineExceeded, 'no response')), timeoutMs);
     });
-  vi.spyOn(GrpcClient, 'connect').mockResolvedValue({ call, unref: () => undefined, bytesReceived: 0 } as never);
+  vi.spyOn(GrpcClient, 'connect').mockImplementation(async () => {
+    vi.advanceTimersByTime(lookupMs);
+    return { call, unref: () => undefined, bytesReceived: 0 } as never;
+  });
   const endpoint = new Endpoints(['127.0.0.1:1'], false, () => 0).all[0] as Endpoint;
   const failOver = vi.fn();
   const opening = MemberConnection.open({ endpoint, tls: undefined, user: undefined, onUnhealthy: failOver });
@@ -67,17 +70,21 @@ test('a member behind a slow link is not taken for unresponsive during a long re
 });
 
 test.each([
-  [1_000, 0],
-  [10_000, 1],
-])('a keep-alive that is retried after %i ms on a slow link causes %i failovers', async (retryAfterMs, count) => {
-  const { connection } = await openSlowConnection(20_000);
-  const failover = { getConnection: async () => connection, failOver: vi.fn() };
-  const context = { pickSender: () => ({ call: async () => EMPTY }), failover, clock: systemClock };
-  const { renew } = await grantLease(context as never, 10);
-  const { signal } = new AbortController();
-  void renew(signal);
-  await advanceWithIo(retryAfterMs);
-  void renew(signal);
-  await advanceWithIo(0);
-  expect(failover.failOver).toHaveBeenCalledTimes(count);
-});
+  [1_000, 0, 0],
+  [10_000, 0, 1],
+  [10_000, 15_000, 0],
+])(
+  'a keep-alive that is retried after %i ms, where a lookup takes %i ms, causes %i failovers',
+  async (retryAfterMs, lookupMs, count) => {
+    const { connection } = await openSlowConnection(20_000, lookupMs);
+    const failover = { getConnection: async () => connection, failOver: vi.fn() };
+    const context = { pickSender: () => ({ call: async () => EMPTY }), failover, clock: systemClock };
+    const { renew } = await grantLease(context as never, 10);
+    const { signal } = new AbortController();
+    void renew(signal);
+    await advanceWithIo(retryAfterMs);
+    void renew(signal);
+    await advanceWithIo(0);
+    expect(failover.failOver).toHaveBeenCalledTimes(count);
+  },
+);
