@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { aborted } from 'node:util';
 import { connect, type Job } from '@polder/client';
 import { balancer } from '@polder/client/balancer';
 import { service } from '@polder/resilience';
@@ -60,8 +61,11 @@ const stopWorker = new AbortController();
 const worker = orders.work(writeInvoice, { concurrency: 4, signal: stopWorker.signal });
 console.log(`listening on ${address}`);
 
+// Like the worker, these end only if the cluster refuses this service. Its list of instances would then be frozen.
+const lost = AbortSignal.any([instances.lost, registration.lost]);
 try {
-  await Promise.race([stopRequested, worker]);
+  await Promise.race([stopRequested, worker, aborted(lost, store)]);
+  lost.throwIfAborted();
 } finally {
   isStopping = true;
   await registration.close(); // 1. Leave the list of instances.
