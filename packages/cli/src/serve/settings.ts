@@ -312,7 +312,7 @@ export const TLS_SETTINGS = {
   trustedCaFile: { flag: '--trusted-ca-file <file>', help: 'require client certificates from this CA', type: PATH },
   clientCertAuth: {
     flag: '--client-cert-auth',
-    help: 'require client certificates (implied by --trusted-ca-file); with authentication on, the common name is the user',
+    help: 'with authentication on, take the common name of a client certificate as the user. --trusted-ca-file alone only requires a certificate',
     type: BOOLEAN,
   },
   clientCrlFile: {

@@ -152,7 +152,7 @@ export class Connection {
     const { logger, to } = this.#options;
     const reason = explainTlsFailure(error);
     if (reason === null) logger.debug({ peer: to, error: error.message }, 'peer connection error');
-    else logger.warn({ peer: to }, `no connection to member ${to}: ${reason}`);
+    else logger.warn({ peer: to }, `no connection to ${to === ANY_MEMBER ? 'a peer' : `member ${to}`}: ${reason}`);
   }
 
   #onData(chunk: Uint8Array): void {
