@@ -15,8 +15,9 @@ const KEEP_ALIVE_MS = 24 * 3_600_000;
 /** Maximum number of pipelined requests on one connection. */
 const MAX_PIPELINED_REQUESTS = 1_000;
 const PIPELINE_LIMIT_MESSAGE = 'Too many pipelined requests on one connection. Wait for some responses first.\n';
+const MAX_NEW_CONNECTIONS_PER_TURN = 16;
 
-/** Returns a server that does not listen on a port. Pass sockets to it by emitting `connection`. */
+/** Returns a server that does not listen on a port. Pass sockets to it through `createHttp1Acceptor`. */
 export function createHttp1Server(
   serve: (request: HttpRequest, response: HttpResponse) => void,
   stallTimeoutMs: number,
@@ -49,6 +50,30 @@ export function createHttp1Server(
   // node:http starts enforcing its header and request timeouts only on this event, so emit it manually.
   server.emit('listening');
   return server;
+}
+
+/**
+ * Returns a function that passes a paused socket to `server`. HTTP/1.1 clients open a connection for each concurrent
+ * request. Parsing thousands of them in one iteration would keep the member from its peers for seconds.
+ */
+export function createHttp1Acceptor(server: Pick<Server, 'emit'>): (socket: Socket) => void {
+  const waiting: Socket[] = [];
+  let freeCount = MAX_NEW_CONNECTIONS_PER_TURN;
+  const accept = (socket: Socket): void => {
+    if (socket.destroyed) return;
+    freeCount--;
+    server.emit('connection', socket);
+    process.nextTick(() => socket.resume());
+  };
+  const takeTurn = (): void => {
+    for (freeCount = MAX_NEW_CONNECTIONS_PER_TURN; freeCount > 0 && waiting.length > 0; )
+      accept(waiting.shift() as Socket);
+    if (waiting.length > 0) setImmediate(takeTurn);
+  };
+  return (socket) => {
+    if (freeCount > 0) accept(socket);
+    else if (waiting.push(socket) === 1) setImmediate(takeTurn);
+  };
 }
 
 /**

@@ -25,7 +25,7 @@ import { ConnectionLimit } from './connection-limit.ts';
 import { type CorsRules, NO_CORS, normalizeHosts } from './cors.ts';
 import { adaptHttp2Stream, type HttpRequest, type HttpResponse, requestPath } from './exchange.ts';
 import { HealthListeners } from './health-listeners.ts';
-import { createHttp1Server } from './http1-server.ts';
+import { createHttp1Acceptor, createHttp1Server } from './http1-server.ts';
 import { Http2Connections } from './http2-connections.ts';
 import { listen } from './listen.ts';
 import { grpcRequester, httpRequester } from './requester.ts';
@@ -129,11 +129,11 @@ export async function startClientListener(options: ClientListenerOptions): Promi
         serveGrpcCall(stream, methods, grpcMetrics, options.onBug, currentMessageLimit(store), options.findScheduler);
     });
   }, options.maxConcurrentStreams);
+  const acceptHttp1 = createHttp1Acceptor(http);
   const serve: ConnectionHandler = (socket, isHttp2) => {
     connectionLimit.recheckLimit(socket);
-    if (isHttp2) return http2.add(socket);
-    http.emit('connection', socket);
-    process.nextTick(() => socket.resume());
+    if (isHttp2) http2.add(socket);
+    else acceptHttp1(socket);
   };
   const accept = connectionAcceptor(options, serve);
   const server = createServer((socket) => {
