@@ -36,7 +36,7 @@ async function connectToTwoClusters() {
     await expect.poll(() => other.connectionCount, { timeout: 20_000 }).toBeGreaterThan(connectionCount + 1);
   };
   const readRevision = async () => (await store.get('a', LONG_TIMEOUT)).revision;
-  const listWarnings = () => warn.mock.calls.map(([, { code }]) => code);
+  const listWarnings = () => warn.mock.calls.map(([, options]) => options?.code);
   return { own, other, loseLeader, readRevision, listWarnings, advance: (ms: number) => (nowMs += ms) };
 }
 
