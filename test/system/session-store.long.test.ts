@@ -138,6 +138,11 @@ async function logIn(store, ...middleware) {
       }),
     ),
   );
+  app.get('/streamed', (request, response) => {
+    if (request.query.changes) request.session.count = 1;
+    response.write('[1');
+    response.end(']');
+  });
   app.get('/logout', (request, response) => request.session.destroy(() => response.end()));
   app.get('/user', (request, response) => response.end(request.session.user));
   app.get('/slow', async (request, response) => {
@@ -295,6 +300,12 @@ test('with saveFirst, no byte of a response leaves before the write that express
   const set = vi.spyOn(store, 'set');
   await (await fetch(`${url}/remember`, { redirect: 'manual' })).text();
   expect([set.mock.calls.length, new Set(sentDuringWrites).size]).toEqual([2, 1]);
+});
+
+test('saveFirst passes on the last chunk of a streamed response, with or without a session', async () => {
+  const { url, visit } = await logIn(new RegisterStore(intercept()), saveFirst);
+  for (const path of ['/streamed', '/streamed?changes=1'])
+    expect([await visit(path), await (await fetch(url + path)).text()]).toEqual(['[1]', '[1]']);
 });
 
 test('saveFirst leaves a failed save to the handler that has waited for it', async () => {

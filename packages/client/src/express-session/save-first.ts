@@ -1,4 +1,5 @@
 import type { ServerResponse } from 'node:http';
+import type { Writable } from 'node:stream';
 
 interface Session {
   readonly id: string;
@@ -74,8 +75,10 @@ export function saveFirst(request: SessionRequest, response: ServerResponse, nex
   const store = request.sessionStore as { findPendingWrite?(id: unknown): Promise<unknown> | undefined } | undefined;
   // express-session may begin a write of its own, and sends the headers without waiting for it.
   const endAfterLastWrite = (args: Parameters<typeof end>): ServerResponse => {
-    response.cork();
-    const uncork = (): void => void (response.writableEnded || response.uncork());
+    // Node would send the last chunk of a corked response after the terminator, so the layer below is corked instead.
+    const output = (response as { stream?: Writable }).stream ?? response.socket;
+    output?.cork();
+    const uncork = (): void => void (response.writableEnded || output?.uncork());
     try {
       return end(...args);
     } finally {
