@@ -301,6 +301,17 @@ describe('transactions', () => {
     expect(await readNames(a)).toEqual([]);
   });
 
+  it('commits if the callback handles a `Promise.all` that rejects while other queries wait', async () => {
+    const [a] = await startWithTables();
+    const run = a.transaction().execute(async (tx) => {
+      await addUser(tx, 'ann');
+      const load = (name: string) =>
+        tx.selectFrom('users').selectAll().where('name', '=', name).executeTakeFirstOrThrow();
+      return Promise.all(['nobody', ...Array<string>(9).fill('ann')].map(load)).catch(() => 'missing');
+    });
+    expect([await run, await readNames(a)]).toEqual(['missing', ['ann']]);
+  });
+
   it('`orm.transaction` passes on the very result or error, and commits only with a result', async () => {
     const [a, b] = await startWithTables();
     const addAnd = (name: string, finish: () => unknown) =>
