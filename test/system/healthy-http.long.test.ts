@@ -207,6 +207,31 @@ test.for([
   expect(actual).toEqual(expected);
 });
 
+test.for([
+  [100, 800, 300],
+  [100, 950, 200],
+  [200, 500, 600],
+])(
+  'a default service fails no call to a server that runs %i at once for %i ms, and queues the rest of %i',
+  async ([workers, delayMs, callers]) => {
+    const clock = new VirtualPlatform();
+    const freeAtMs = Array(workers).fill(0);
+    const bare = async () => {
+      const endMs = Math.max(clock.runtime.now(), freeAtMs.shift()) + delayMs;
+      freeAtMs.push(endMs);
+      await new Promise((resolve) => clock.schedule(endMs - clock.runtime.now(), resolve));
+      return new Response();
+    };
+    const api = service('api', { runtime: clock.runtime, fetch: bare });
+    const calls = repeat(callers, async () => {
+      for (let count = 0; count < 3; count++) await api.fetch('http://api/');
+    });
+    const outcomes = Promise.allSettled(calls);
+    await clock.advance(60_000);
+    expect((await outcomes).filter(({ status }) => status === 'rejected')).toEqual([]);
+  },
+);
+
 test('a cached response has a stream as its body, even if its class keeps bytes as they are, as in node-fetch 2', async () => {
   class PlainResponse {
     bodyUsed = false;

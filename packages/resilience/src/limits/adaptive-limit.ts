@@ -61,7 +61,7 @@ export const ADAPTIVE_LIMIT_DEFAULTS = {
 
 /** What the default limit of a service does differently. */
 interface LimitTuning {
-  readonly Algorithm?: new (bounds: LimitBounds) => LimitAlgorithm;
+  readonly createAlgorithm?: (bounds: LimitBounds) => LimitAlgorithm;
   /** Selects the outcomes that leave the limit as it is. */
   readonly isUnrelatedToLoad?: (outcome: Outcome<unknown>, durationMs: number) => boolean;
 }
@@ -79,8 +79,8 @@ export class AdaptiveLimit extends Policy {
     super('adaptive-limit', resolved);
     const bounds = resolveBounds(resolved);
     const algorithm = checkOneOf(resolved.algorithm, 'algorithm', ['gradient', 'aimd']);
-    const { Algorithm = algorithm === 'aimd' ? AimdLimit : GradientLimit } = tuning;
-    this.algorithm = new Algorithm(bounds);
+    this.algorithm =
+      tuning.createAlgorithm?.(bounds) ?? (algorithm === 'aimd' ? new AimdLimit(bounds) : new GradientLimit(bounds));
     this.tuning = tuning;
     this.slots = new BulkheadCore(bounds.initial, checkInteger(resolved.queue, 'queue', 0));
     this.#queueTimeoutMs =

@@ -56,11 +56,7 @@ export class AimdLimit implements LimitAlgorithm {
     const step = 1 / Math.sqrt(this.#limit);
     if (sample.dropped) this.#limit = Math.max(this.#bounds.min, this.#limit - Math.min(this.#limit / 10, 10 * step));
     // An underused limit gives no evidence that a higher one would help.
-    else if (sample.running * 2 >= this.#limit) this.increase(step);
-  }
-
-  protected increase(step: number): void {
-    this.#limit = Math.min(this.#bounds.max, this.#limit + step);
+    else if (sample.running * 2 >= this.#limit) this.#limit = Math.min(this.#bounds.max, this.#limit + step);
   }
 }
 

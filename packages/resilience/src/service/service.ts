@@ -219,7 +219,7 @@ function buildPolicies(options: ServiceOptions<readonly AnyPolicy[]>): readonly 
     for (const policy of policies) checkPolicy(policy, option);
   }
   const { retry: retryPolicy = retry(runtimeOption), perCall = [], perAttempt = [] } = options;
-  const { limit = createDefaultLimit({ ...runtimeOption, ...queueOption }) } = options;
+  const { limit = createDefaultLimit({ ...runtimeOption, ...queueOption }, attemptTimeoutMs ?? Infinity) } = options;
   const balancer = findBalancer(options.fetch);
   // A breaker or a fallback stands for the whole service, so it must not see a failure that another instance makes good.
   const isPerInstance = ({ kind }: AnyPolicy): boolean => balancer === undefined || LIMITING_KINDS.includes(kind);
