@@ -2,7 +2,6 @@
  * The addresses of a cluster's members: those that the caller configured, and those discovered from the member list.
  */
 import { misuseError, redactAddress } from '../../support/error.ts';
-import { warnOnce } from '../../support/warnings.ts';
 
 export interface Endpoint {
   /** HOST:PORT, as in errors and events. */
@@ -92,7 +91,7 @@ export class Endpoints {
     if (this.isOtherCluster(clusterId)) {
       const problem = `Polder's client now uses another cluster, at ${address}, because its own does not answer`;
       const remedy = 'Unless you have restored or replaced the cluster, correct the address and restart this process';
-      warnOnce('ClusterChanged', String(clusterId), `${problem}. ${remedy}.`);
+      process.emitWarning(`${problem}. ${remedy}.`, { code: 'ClusterChanged' });
     }
     if (clusterId !== 0n) this.clusterId = clusterId;
     this.hasConnected = true;

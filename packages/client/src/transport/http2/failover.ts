@@ -64,7 +64,7 @@ export class Failover {
   /** The connection to a slow member that was just left. Its token spares the next connection a login. */
   #abandoned: MemberConnection | undefined;
   #isReconnecting = false;
-  #disconnectedAtMs = 0;
+  #mayChangeCluster = false;
 
   constructor(options: FailoverOptions) {
     this.#options = options;
@@ -175,10 +175,12 @@ export class Failover {
   async #reconnect(): Promise<void> {
     if (this.#isReconnecting || this.#closeController.signal.aborted) return;
     this.#isReconnecting = true;
-    this.#disconnectedAtMs = this.#options.clock.monotonicMs();
+    const startMs = this.#options.clock.monotonicMs();
     const backoff = new Backoff(this.#options.clock);
     const failures = new FailureStreak(this.#options.clock);
     while (!this.#closeController.signal.aborted) {
+      // This changes only between rounds, so that every address has had its chance, however slow its lookup.
+      this.#mayChangeCluster = this.#options.clock.monotonicMs() - startMs >= OWN_CLUSTER_WAIT_MS;
       const connection = await this.#dialAny();
       this.#abandoned = undefined;
       if (connection !== null) {
@@ -215,11 +217,10 @@ export class Failover {
   }
 
   async #dial(endpoint: Endpoint): Promise<MemberConnection> {
-    const { endpoints, clock } = this.#options;
+    const { endpoints } = this.#options;
     try {
       const connection = await this.#open(endpoint, this.#abandoned);
-      const mayChangeCluster = clock.monotonicMs() - this.#disconnectedAtMs >= OWN_CLUSTER_WAIT_MS;
-      if (endpoints.isOtherCluster(connection.clusterId) && !mayChangeCluster) {
+      if (endpoints.isOtherCluster(connection.clusterId) && !this.#mayChangeCluster) {
         connection.close();
         throw new GrpcError(GrpcCode.unavailable, OTHER_CLUSTER, { neverSent: true });
       }
@@ -284,7 +285,7 @@ export class Failover {
   async #discoverMembers(connection: MemberConnection): Promise<void> {
     const { endpoints, clock, isStatic } = this.#options;
     while (this.#current === connection) {
-      // A proxy can change its backends while the connection lasts.
+      // The client's other connection has moved.
       if (endpoints.isOtherCluster(connection.clusterId)) return this.failOver(connection, OTHER_CLUSTER);
       if (isStatic !== true) endpoints.setDiscovered(connection.addresses, connection.clusterId);
       const isSmall = isStatic !== true && [1, 2].includes(connection.addresses.length);

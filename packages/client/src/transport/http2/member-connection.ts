@@ -58,6 +58,14 @@ export interface DialOptions {
   readonly loginFrom?: MemberConnection | undefined;
 }
 
+/** Returns the varint of the cluster's id. It is the first field of the header, with which etcd's responses begin. */
+function findClusterId(response: Uint8Array): Uint8Array | undefined {
+  if (response[0] !== 0x0a || response[1] === 0 || response[2] !== 0x08) return undefined;
+  let end = 3;
+  while ((response[end] ?? 0) >= 0x80) end++;
+  return response.subarray(3, end + 1);
+}
+
 export class MemberConnection {
   readonly endpoint: Endpoint;
   /** The cluster's id, or 0n if this user may not list the members. */
@@ -72,6 +80,7 @@ export class MemberConnection {
   readonly #anonymousMetadata: Metadata;
   /** Measured with member lists, which a member returns without asking its peers. */
   readonly #roundTrips = new RoundTripEstimator();
+  #encodedClusterId: Uint8Array | undefined;
   #login: Promise<Metadata> | null = null;
   #healthCheck: Promise<string | null> | null = null;
   #isRetired = false;
@@ -160,7 +169,13 @@ export class MemberConnection {
     // So short a timer wakes the process even after it was cleared, so a healthy connection sets none.
     const slowTimer = this.history.spell === null ? undefined : setTimeout(onSlow, this.history.slowMs).unref();
     try {
-      return await this.#grpc.call(method, message, { timeoutMs, signal: attemptController.signal, metadata });
+      const response = await this.#grpc.call(method, message, {
+        timeoutMs,
+        signal: attemptController.signal,
+        metadata,
+      });
+      if (method.startsWith('/etcdserverpb.')) this.#checkResponder(response);
+      return response;
     } catch (error) {
       // Drop the rejected token, unless another call has already replaced it by logging in again.
       if (error instanceof GrpcError && classifyFailure(error).remedy === 'newLogin' && login === this.#login)
@@ -178,6 +193,15 @@ export class MemberConnection {
       attemptController.release();
       this.#closeIfDrained();
     }
+  }
+
+  /** An HTTP/2 proxy chooses a backend for each request, so any response may come from another cluster. */
+  #checkResponder(response: Uint8Array): void {
+    const id = findClusterId(response);
+    this.#encodedClusterId ??= id && Uint8Array.from(id);
+    if (id === undefined || id.every((byte, index) => byte === this.#encodedClusterId?.[index])) return;
+    this.#options.onUnhealthy(this, OTHER_CLUSTER);
+    throw new GrpcError(GrpcCode.unavailable, OTHER_CLUSTER);
   }
 
   /** Servers blame the token for a certificate whose user is unknown. Without a login, no token can be stale. */
@@ -222,6 +246,7 @@ export class MemberConnection {
       const response = await this.#grpc.call('/etcdserverpb.Cluster/MemberList', request, { timeoutMs, metadata });
       // Anything beyond the timeout was a pause of this process.
       this.#roundTrips.addSample(Math.min(timeoutMs, performance.now() - sentAtMs));
+      this.#checkResponder(response);
       const { header, members } = MemberListResponse.decode(response);
       this.clusterId = header?.clusterId ?? 0n;
       this.addresses = members.flatMap(({ clientURLs }) => clientURLs);

@@ -6,12 +6,11 @@ import { ScriptedServer } from '../../testing/scripted-server.ts';
 
 const LONG_TIMEOUT = { timeout: '60s' };
 const REFUSAL = new GrpcError(GrpcCode.invalidArgument, 'etcdserver: authentication failed');
-let lastClusterId = 1n;
 
 /** Connects to two addresses, of which the second belongs to another cluster. Time passes only by `advance`. */
 async function connectToTwoClusters() {
   const [own, other] = [await ScriptedServer.start(), await ScriptedServer.start()];
-  Object.assign(other, { clusterId: ++lastClusterId, revision: 99 });
+  Object.assign(other, { clusterId: 2n ** 63n, revision: 99 });
   let nowMs = 0;
   const clock: Clock = {
     ...systemClock,
@@ -37,7 +36,7 @@ async function connectToTwoClusters() {
   };
   const readRevision = async () => (await store.get('a', LONG_TIMEOUT)).revision;
   const listWarnings = () => warn.mock.calls.map(([, options]) => options?.code);
-  return { own, other, loseLeader, readRevision, listWarnings, advance: (ms: number) => (nowMs += ms) };
+  return { store, own, other, loseLeader, readRevision, listWarnings, advance: (ms: number) => (nowMs += ms) };
 }
 
 it('waits for an election in its own cluster, although an address leads to another', async () => {
@@ -76,4 +75,14 @@ it('warns if the cluster behind an open connection changes, as behind a proxy', 
   const { own, other, listWarnings, advance } = await connectToTwoClusters();
   own.clusterId = other.clusterId;
   await expect.poll(() => (advance(1_000), listWarnings()), { timeout: 20_000 }).toEqual(['ClusterChanged']);
+});
+
+it('passes on no response of another cluster, which a proxy may choose for any request', async () => {
+  const { store, own, other } = await connectToTwoClusters();
+  const { clusterId, revision, connectionCount } = own;
+  Object.assign(own, { clusterId: other.clusterId, revision: other.revision });
+  const read = store.get('a', LONG_TIMEOUT);
+  await expect.poll(() => own.connectionCount, { timeout: 20_000 }).toBeGreaterThan(connectionCount);
+  Object.assign(own, { clusterId, revision });
+  expect((await read).revision).toBe(revision);
 });
