@@ -7,7 +7,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster } from './kv/cluster.ts';
-import { describeMachine, type LoadSummary, measureAlternating, summarize, warmUpByCount } from './kv/kv.ts';
+import { describeMachine, type LoadSummary, measureWarm, summarize, warmUpByCount } from './kv/kv.ts';
 import { LoadGenerator } from './kv/load.ts';
 import { formatInteger, formatQuotient, markdownTable } from './markdown.ts';
 import { createPolderRequests } from './registers/requests.ts';
@@ -23,8 +23,9 @@ const PROTOCOLS: readonly { title: string; name: string; members: number; write:
   { title: 'PBFT', name: 'pbft', members: 4, write: 'put' },
 ];
 const FULL_PLAN = { callers: [1, 64], rounds: 7, sliceMs: 1_000 } as const;
-const QUICK_PLAN = { callers: [1, 64], rounds: 1, sliceMs: 700 } as const;
-const WARM_UP = { callers: 64, requests: 5_000 } as const;
+const QUICK_PLAN = { callers: [1, 64], rounds: 3, sliceMs: 700 } as const;
+/** Each member compiles its own code. A shorter warm-up would compare the protocols' compile times. */
+const WARM_UP = { callers: 64, requests: 100_000, maxSlices: 40 } as const;
 const KEY_COUNT = 1_000;
 const VALUE_BYTES = 256;
 
@@ -62,11 +63,12 @@ export async function benchConsensus(progress: (line: string) => void, quick: bo
   }
   const createLoadRunners = (callers: number) =>
     generators.map((generator, i) => (ms: number) => generator.run(PROTOCOLS[i]?.write ?? 'put', callers, ms));
-  for (const runLoad of createLoadRunners(WARM_UP.callers)) await warmUpByCount(runLoad, WARM_UP.requests);
+  for (const runLoad of createLoadRunners(WARM_UP.callers))
+    await warmUpByCount(runLoad, WARM_UP.requests, WARM_UP.maxSlices);
   const rows: Row[] = [];
   for (const callers of plan.callers) {
     progress(`measuring writes, callers: ${callers}`);
-    const slices = await measureAlternating(createLoadRunners(callers), plan);
+    const slices = await measureWarm(createLoadRunners(callers), callers, plan);
     for (const [i, { title: protocol, members }] of PROTOCOLS.entries()) {
       rows.push({ protocol, members, callers, ...summarize(slices[i] ?? []) });
     }
