@@ -306,10 +306,10 @@ describe('transactions', () => {
     const run = a.transaction().execute(async (tx) => {
       await addUser(tx, 'ann');
       const load = (name: string) =>
-        tx.selectFrom('users').selectAll().where('name', '=', name).executeTakeFirstOrThrow();
-      return Promise.all(['nobody', ...Array<string>(9).fill('ann')].map(load)).catch(() => 'missing');
+        tx.selectFrom('users').selectAll().where('fullName', '=', name).executeTakeFirstOrThrow();
+      return Promise.all(['nobody', ...Array<string>(9).fill('ann')].map(load)).catch(({ message }: Error) => message);
     });
-    expect([await run, await readNames(a)]).toEqual(['missing', ['ann']]);
+    expect([await run, await readNames(a)]).toEqual(['no result', ['ann']]);
   });
 
   it('`orm.transaction` passes on the very result or error, and commits only with a result', async () => {
