@@ -31,10 +31,11 @@ const UNRESPONSIVE_TIMEOUT_MS = 2_000;
 type Response<Type extends KvResponse['type']> = Extract<KvResponse, { type: Type }>;
 
 export class VirtualConnection
-  implements Pick<MemberConnection, 'call' | 'stream' | 'invalidateToken' | 'responseTimeoutMs'>
+  implements Pick<MemberConnection, 'call' | 'stream' | 'invalidateToken' | 'responseTimeoutMs' | 'openingMs'>
 {
   /** There is no other member to fail over to. */
   readonly responseTimeoutMs = Number.POSITIVE_INFINITY;
+  readonly openingMs = 0;
   /** Returns the error with which the server rejects a method, or null if the method should run. */
   getRejection: (method: string) => Error | null = () => null;
   readonly #process: VirtualProcess;
