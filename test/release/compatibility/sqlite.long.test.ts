@@ -51,7 +51,7 @@ test.concurrent.each(casesOf('sqlite-folder'))(
       code: 'MigrationRefused',
     });
     // The `checked-sql:` records say the same of a stray SQL file, which 0.5.0 passed over.
-    const withStray = migrateFiles(members[0], { ...files, 'more/15_stray.sql': 'select 1;' });
+    const withStray = migrateFiles(members[0], { ...files, 'U15__stray.sql': 'select 1;' });
     expect(await withStray.catch(({ code }) => code)).toBe(commit === '636bc6af' ? undefined : 'MigrationRefused');
     await migrateFiles(members[0], { ...files, '99_new.sql': 'insert into steps values (99);' });
     for (const db of members) expect(await readRows(db, 'select * from steps'), db.name).toEqual([...steps, '[99]']);
