@@ -84,7 +84,7 @@ export function limitBandwidth(id: number, rate: string, direction: 'in' | 'out'
   else execFileSync('tc', ['-n', `m${id}`, 'qdisc', 'add', 'dev', 'peers', 'root', ...bucket]);
 }
 
-/** Stops and continues processes until they have ended, much as a container's quota does. */
+/** Stops and continues processes until they have ended. */
 export function pauseRepeatedly(pids: readonly number[], pauseMs: number, runMs: number): void {
   const loop = `while kill -STOP "$@"; do sleep ${pauseMs / 1_000}; kill -CONT "$@"; sleep ${runMs / 1_000}; done`;
   spawn(...withParentDeathSignal('sh', ['-c', loop, 'sh', ...pids.map(String)]), { stdio: 'ignore' });

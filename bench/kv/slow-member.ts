@@ -18,6 +18,7 @@ import {
   setUpNetwork,
   withMembers,
 } from './namespaces.ts';
+import { limitCpu } from './quota.ts';
 
 const SCRIPT = fileURLToPath(import.meta.url);
 const IDS = [1, 2, 3];
@@ -48,7 +49,7 @@ function narrowLinks(id: number): void {
 
 const ROWS: Readonly<Record<string, Row>> = {
   pauses: { title: 'pauses for 300 ms of every 400', slowDown: (_, pid) => pauseRepeatedly([pid], 300, 100) },
-  cpu: { title: 'runs for 5 ms of every 100', slowDown: (_, pid) => pauseRepeatedly([pid], 95, 5) },
+  cpu: { title: 'runs for 5 ms of every 100', slowDown: (_, pid) => limitCpu([pid], 0.05) },
   disk: { title: 'syncs take 300 ms', slowDown: delaySyncs },
   links: { title: 'links of 100 kB/s', slowDown: narrowLinks },
 };
