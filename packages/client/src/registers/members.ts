@@ -9,7 +9,7 @@ import { waitAtMost } from '../support/deadline.ts';
 import { ClientError } from '../support/error.ts';
 import { SLOW_CALL_MS, SLOW_FACTOR } from '../transport/http2/call-history.ts';
 import { dialInTurn, openConnection } from '../transport/http2/dialer.ts';
-import type { Endpoint } from '../transport/http2/endpoints.ts';
+import type { Endpoint, Endpoints } from '../transport/http2/endpoints.ts';
 import { type FailoverOptions, toConnectError } from '../transport/http2/failover.ts';
 import { type MemberConnection, OTHER_CLUSTER } from '../transport/http2/member-connection.ts';
 import { type CallEnvironment, type MemberSource, SERVICE } from './member-source.ts';
@@ -178,11 +178,7 @@ export class RegisterMembers implements MemberSource {
         metadata: credentials === undefined ? {} : { authorization: `Basic ${credentials}` },
         probe: async (grpc, timeoutMs) => {
           const sentAtMs = clock.monotonicMs();
-          const { wallMs, isInMinority, isSlow } = await checkReady(
-            grpc,
-            endpoint.clusterId ?? endpoints.clusterId,
-            timeoutMs,
-          );
+          const { wallMs, isInMinority, isSlow } = await checkReady(grpc, endpoints, timeoutMs);
           const nowMs = clock.monotonicMs();
           const times = { clockOffsetMs: Number(wallMs) - nowMs, roundTripMs: nowMs - sentAtMs };
           this.#reports.set(endpoint.address, { ...times, isInMinority, isSlow });
@@ -211,11 +207,10 @@ function toDialError(endpoints: readonly Endpoint[], causes: readonly unknown[])
   });
 }
 
-/** Sends no credentials, because the address may lead to another cluster than `clusterId`, which is 0n if unknown. */
-async function checkReady(grpc: GrpcClient, clusterId: bigint, timeoutMs: number): Promise<StatusResponse> {
+/** Sends no credentials, because the address may lead to another cluster. */
+async function checkReady(grpc: GrpcClient, endpoints: Endpoints, timeoutMs: number): Promise<StatusResponse> {
   const status = StatusResponse.decode(await grpc.call(`${SERVICE}/Status`, new Uint8Array(0), { timeoutMs }));
-  const isOtherCluster = clusterId !== 0n && clusterId !== status.clusterId;
-  const reason = isOtherCluster ? OTHER_CLUSTER : (status.notReady ?? status.failure);
+  const reason = endpoints.isOtherCluster(status.clusterId) ? OTHER_CLUSTER : (status.notReady ?? status.failure);
   if (reason !== undefined) throw new GrpcError(GrpcCode.unavailable, reason, { neverSent: true });
   return status;
 }

@@ -64,13 +64,12 @@ export class Failover {
   /** The connection to a slow member that was just left. Its token spares the next connection a login. */
   #abandoned: MemberConnection | undefined;
   #isReconnecting = false;
-  #mayChangeCluster = false;
 
   constructor(options: FailoverOptions) {
     this.#options = options;
   }
 
-  /** The cluster id of the newest connection, or 0n if it is unknown. */
+  /** The id of the cluster that the client uses, or 0n if it is unknown. */
   get clusterId(): bigint {
     return this.#options.endpoints.clusterId;
   }
@@ -180,8 +179,8 @@ export class Failover {
     const failures = new FailureStreak(this.#options.clock);
     while (!this.#closeController.signal.aborted) {
       // This changes only between rounds, so that every address has had its chance, however slow its lookup.
-      this.#mayChangeCluster = this.#options.clock.monotonicMs() - startMs >= OWN_CLUSTER_WAIT_MS;
-      const connection = await this.#dialAny();
+      const mayChangeCluster = this.#options.clock.monotonicMs() - startMs >= OWN_CLUSTER_WAIT_MS;
+      const connection = await this.#dialAny(mayChangeCluster);
       this.#abandoned = undefined;
       if (connection !== null) {
         this.#setCurrent(connection);
@@ -201,11 +200,11 @@ export class Failover {
    * Members that report no leader are redialed, because they may elect one at any time. Waiting for an unresponsive
    * member to time out would take seconds, and a short lease could expire meanwhile.
    */
-  #dialAny(): Promise<MemberConnection | null> {
+  #dialAny(mayChangeCluster: boolean): Promise<MemberConnection | null> {
     const { endpoints, clock } = this.#options;
     let winner: MemberConnection | undefined;
     const dial = async (endpoint: Endpoint): Promise<MemberConnection> => {
-      const connection = await this.#dial(endpoint);
+      const connection = await this.#dial(endpoint, mayChangeCluster);
       winner ??= connection;
       if (connection !== winner) connection.close();
       return winner;
@@ -216,11 +215,11 @@ export class Failover {
     return dialInTurn(endpoints.inDialOrder(), dial, clock, shouldRedial).catch(() => null);
   }
 
-  async #dial(endpoint: Endpoint): Promise<MemberConnection> {
+  async #dial(endpoint: Endpoint, mayChangeCluster: boolean): Promise<MemberConnection> {
     const { endpoints } = this.#options;
     try {
       const connection = await this.#open(endpoint, this.#abandoned);
-      if (endpoints.isOtherCluster(connection.clusterId) && !this.#mayChangeCluster) {
+      if (endpoints.isOtherCluster(connection.clusterId) && !mayChangeCluster) {
         connection.close();
         throw new GrpcError(GrpcCode.unavailable, OTHER_CLUSTER, { neverSent: true });
       }

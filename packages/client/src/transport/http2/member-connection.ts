@@ -1,4 +1,5 @@
 /** A connection to one member, with its auth token and its health probes. */
+import { BinaryReader } from '@bufbuild/protobuf/wire';
 import {
   AuthenticateRequest,
   AuthenticateResponse,
@@ -68,8 +69,6 @@ function findClusterId(response: Uint8Array): Uint8Array | undefined {
 
 export class MemberConnection {
   readonly endpoint: Endpoint;
-  /** The cluster's id, or 0n if this user may not list the members. */
-  clusterId = 0n;
   /** The cluster's client addresses. */
   addresses: readonly string[] = [];
   /** How long it took to open this connection, with the name lookup and the login. */
@@ -80,6 +79,7 @@ export class MemberConnection {
   readonly #anonymousMetadata: Metadata;
   /** Measured with member lists, which a member returns without asking its peers. */
   readonly #roundTrips = new RoundTripEstimator();
+  /** From the first response. It stays encoded, because every later response is compared with it. */
   #encodedClusterId: Uint8Array | undefined;
   #login: Promise<Metadata> | null = null;
   #healthCheck: Promise<string | null> | null = null;
@@ -118,10 +118,18 @@ export class MemberConnection {
     } catch (cause) {
       const error = connection.#explain(cause);
       const isRefused = error instanceof GrpcError && classifyFailure(error).code === 'Unauthenticated';
-      if (isRefused && clusterId !== 0n) await connection.#checkCluster(clusterId).finally(() => connection.close());
-      connection.close();
+      try {
+        if (isRefused && clusterId !== 0n) await connection.#checkCluster(clusterId);
+      } finally {
+        connection.close();
+      }
       throw error;
     }
+  }
+
+  /** The cluster's id, or 0n if no response has carried it yet. */
+  get clusterId(): bigint {
+    return this.#encodedClusterId === undefined ? 0n : BigInt(new BinaryReader(this.#encodedClusterId).uint64());
   }
 
   get isUsable(): boolean {
@@ -247,9 +255,7 @@ export class MemberConnection {
       // Anything beyond the timeout was a pause of this process.
       this.#roundTrips.addSample(Math.min(timeoutMs, performance.now() - sentAtMs));
       this.#checkResponder(response);
-      const { header, members } = MemberListResponse.decode(response);
-      this.clusterId = header?.clusterId ?? 0n;
-      this.addresses = members.flatMap(({ clientURLs }) => clientURLs);
+      this.addresses = MemberListResponse.decode(response).members.flatMap(({ clientURLs }) => clientURLs);
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
       const { code, remedy } = classifyFailure(error);
