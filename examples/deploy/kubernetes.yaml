@@ -55,7 +55,7 @@ spec:
               podAffinityTerm: { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: polder } } }
       containers:
         - name: polder
-          image: polder:0.6.0
+          image: polder:0.7.0
           imagePullPolicy: IfNotPresent
           # Pods without requests are starved and evicted first.
           resources: { requests: { cpu: 500m, memory: 2Gi } }
