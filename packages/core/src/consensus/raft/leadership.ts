@@ -22,7 +22,8 @@ const MAX_APPEND_ENTRIES = 1024;
 const MAX_UNCOMMITTED_BYTES = 64 * 1024 * 1024;
 /**
  * A new commit index is piggybacked on the next message. If there is no such message within
- * `heartbeatUs / COMMIT_DELAY_DIVISOR`, the index is sent on its own.
+ * `heartbeatUs / COMMIT_DELAY_DIVISOR`, the index is sent on its own. After a pause of that length, no next entry is likely
+ * to come in time, so the index is sent at once.
  */
 const COMMIT_DELAY_DIVISOR = 20;
 
@@ -69,6 +70,10 @@ export class Leadership extends SerializableState implements ReadLeader {
   #quorumDeadlineUs = 0;
   /** When to send the commit index to peers that lack it. 0 if all peers have it. */
   #commitBroadcastDeadlineUs = 0;
+  /** When an entry was last appended or committed. */
+  #lastActivityUs = 0;
+  /** The time without such activity before the newest entry. */
+  #pauseUs = 0;
   /** No other leader can be elected before this time. 0 if this is not known, or leases are off. */
   #leaseUntilUs = 0;
   /** Rounds that no majority has acknowledged yet. Used for leases. */
@@ -160,6 +165,8 @@ export class Leadership extends SerializableState implements ReadLeader {
 
   #appendEntry(origin: Origin | null, command: Uint8Array): void {
     this.#uncommittedBytes += command.length;
+    this.#pauseUs = this.#context.nowUs - this.#lastActivityUs;
+    this.#lastActivityUs = this.#context.nowUs;
     const entry = { term: this.#term, index: this.#log.lastIndex + 1, origin, command };
     this.#log.append(entry);
     this.#membership.append(entry);
@@ -170,14 +177,15 @@ export class Leadership extends SerializableState implements ReadLeader {
 
   /**
    * Sends each peer what its window allows, and announces new rounds immediately. A new commit index is announced
-   * immediately only to a peer with a waiting client. The other peers get it with the next message or after a short
-   * delay, because a separate message would cost each of them a process wake-up.
+   * immediately after a pause, and to a peer with a waiting client. Otherwise it goes with the next message or after a
+   * short delay, because a separate message would cost each peer a process wake-up.
    */
   replicate(): void {
     const { nowUs, timing } = this.#context;
     const maxDelayUs = Math.ceil(timing.heartbeatUs / COMMIT_DELAY_DIVISOR);
     const isCommitBroadcastDue =
-      maxDelayUs === 0 || (this.#commitBroadcastDeadlineUs !== 0 && nowUs >= this.#commitBroadcastDeadlineUs);
+      this.#pauseUs >= maxDelayUs ||
+      (this.#commitBroadcastDeadlineUs !== 0 && nowUs >= this.#commitBroadcastDeadlineUs);
     let isCommitDelayed = false;
     for (const progress of this.#progress.values()) {
       while (progress.state !== 'snapshot' && progress.nextIndex <= this.#log.lastIndex) {
@@ -338,6 +346,7 @@ export class Leadership extends SerializableState implements ReadLeader {
       const waitingPeers = origin === null ? this.#progress.keys() : [origin.member];
       for (const peer of waitingPeers) this.markAwaitingCommit(peer);
     }
+    this.#lastActivityUs = this.#context.nowUs;
     this.#options.commit(index);
   }
 
@@ -538,6 +547,8 @@ export class Leadership extends SerializableState implements ReadLeader {
     this.#transferDeadlineUs = field(varint, this.#transferDeadlineUs);
     this.#quorumDeadlineUs = field(varint, this.#quorumDeadlineUs);
     this.#commitBroadcastDeadlineUs = field(varint, this.#commitBroadcastDeadlineUs);
+    this.#lastActivityUs = field(varint, this.#lastActivityUs);
+    this.#pauseUs = field(varint, this.#pauseUs);
     this.#changeId = field(varint, this.#changeId);
     this.#timeoutNowSentTo = field(varint, this.#timeoutNowSentTo);
     this.#hasSentTimeoutNow = field(bool, this.#hasSentTimeoutNow);

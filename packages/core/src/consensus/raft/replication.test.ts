@@ -71,9 +71,16 @@ describe('a new commit index', () => {
   const sentCommitIndexes = (effects: readonly RaftEffect[], to: number): number[] =>
     filterSendEffects(effects, 'append', to).map(({ message }) => (message as MessageOf<'append'>).commitIndex);
 
-  it('is sent immediately to a peer with a waiting client, and piggybacked or delayed for other peers', () => {
+  it('is sent immediately to all peers if the entry came after a pause', () => {
     const leader = new RaftHarness().leadAndCommit();
     leader.advanceClock(HEARTBEAT_US);
+    leader.propose(1);
+    leader.confirmPersisted();
+    expect(sentCommitIndexes(leader.receiveAck(2), 3)).toEqual([2]);
+  });
+
+  it('is sent immediately to a peer with a waiting client, and piggybacked or delayed for other peers', () => {
+    const leader = new RaftHarness().leadAndCommit();
     const origin = { member: 2, boot: 1, sequence: 1, acknowledgedThrough: 0 };
     leader.receive(2, { type: 'forward', proposals: [{ origin, command: new Uint8Array(1) }] });
     leader.confirmPersisted();
@@ -100,10 +107,11 @@ describe('a new commit index', () => {
     leader.advanceClock(HEARTBEAT_US);
     leader.receiveAck(2);
     leader.propose(1);
+    leader.propose(2);
     leader.confirmPersisted();
     leader.receiveAck(2);
     const effects = leader.receive(3, { type: 'readIndex', boot: 1, batch: 1 });
-    expect([sentCommitIndexes(effects, 2), sentCommitIndexes(effects, 3)]).toEqual([[], [2]]);
+    expect([sentCommitIndexes(effects, 2), sentCommitIndexes(effects, 3)]).toEqual([[], [3]]);
   });
 });
 

@@ -7,19 +7,19 @@ export const SCHEDULES: Readonly<Record<string, Schedule>> = JSON.parse(`{
 {"atUs":169048,"change":{"type":"stop","member":2}},
 {"atUs":194048,"change":{"type":"stop","member":5}},
 {"atUs":220048,"change":{"type":"write","member":3,"value":2}},
-{"atUs":289584,"change":{"type":"stop","member":4}},
-{"atUs":315584,"change":{"type":"write","member":3,"value":3}},
-{"atUs":376584,"change":{"type":"start","member":4}},
-{"atUs":464345,"change":{"type":"stop","member":1}},
-{"atUs":464345,"change":{"type":"stop","member":3}},
-{"atUs":484345,"change":{"type":"start","member":2}},
-{"atUs":484345,"change":{"type":"start","member":5}}
+{"atUs":289601,"change":{"type":"stop","member":4}},
+{"atUs":315601,"change":{"type":"write","member":3,"value":3}},
+{"atUs":376601,"change":{"type":"start","member":4}},
+{"atUs":464310,"change":{"type":"stop","member":1}},
+{"atUs":464310,"change":{"type":"stop","member":3}},
+{"atUs":484310,"change":{"type":"start","member":2}},
+{"atUs":484310,"change":{"type":"start","member":5}}
 ] }, { "first": 5, "changes": [
 {"atUs":137400,"change":{"type":"cut","links":[[2,1],[1,2],[2,4],[4,2],[2,5],[5,2],[3,1],[1,3],[3,4],[4,3],[3,5],[5,3]]}},
 {"atUs":152400,"change":{"type":"write","member":3,"value":1}},
 {"atUs":203902,"change":{"type":"stop","member":2}},
 {"atUs":203902,"change":{"type":"stop","member":3}}
-] }], "steps": [[132599,168048],[219048,288584],[314584,375584],[378584,463345],[486345,753049],[182902,361553]] },
+] }], "steps": [[132599,168048],[219048,288601],[314601,375601],[378601,463310],[486310,753060],[182902,361553]] },
 "elections": { "runs": [{ "first": 0, "changes": [
 {"atUs":140131,"change":{"type":"stop","member":3}},
 {"atUs":363655,"change":{"type":"start","member":3}},
@@ -30,14 +30,14 @@ export const SCHEDULES: Readonly<Record<string, Schedule>> = JSON.parse(`{
 "replication": { "runs": [{ "first": 0, "changes": [
 {"atUs":138400,"change":{"type":"write","member":1,"value":1}},
 {"atUs":138400,"change":{"type":"write","member":5,"value":2}},
-{"atUs":243031,"change":{"type":"stop","member":2}},
-{"atUs":248031,"change":{"type":"write","member":3,"value":3}},
-{"atUs":315653,"change":{"type":"start","member":2}},
-{"atUs":404817,"change":{"type":"cut","links":[[2,1],[1,2],[2,4],[4,2],[2,5],[5,2],[3,1],[1,3],[3,4],[4,3],[3,5],[5,3]]}},
-{"atUs":419817,"change":{"type":"write","member":3,"value":4}},
-{"atUs":586084,"change":{"type":"write","member":1,"value":5}},
-{"atUs":653821,"change":{"type":"cut","links":[]}}
-] }], "steps": [[137400,242031],[317653,403817],[449817,652821],[655821,783263]] },
+{"atUs":243040,"change":{"type":"stop","member":2}},
+{"atUs":248040,"change":{"type":"write","member":3,"value":3}},
+{"atUs":315648,"change":{"type":"start","member":2}},
+{"atUs":404797,"change":{"type":"cut","links":[[2,1],[1,2],[2,4],[4,2],[2,5],[5,2],[3,1],[1,3],[3,4],[4,3],[3,5],[5,3]]}},
+{"atUs":419797,"change":{"type":"write","member":3,"value":4}},
+{"atUs":586060,"change":{"type":"write","member":1,"value":5}},
+{"atUs":653797,"change":{"type":"cut","links":[]}}
+] }], "steps": [[137400,242040],[317648,403797],[449797,652797],[655797,783198]] },
 "partition": { "runs": [{ "first": 0, "changes": [
 {"atUs":137400,"change":{"type":"cut","links":[[2,1],[1,2],[2,4],[4,2],[2,5],[5,2],[3,1],[1,3],[3,4],[4,3],[3,5],[5,3]]}},
 {"atUs":158400,"change":{"type":"write","member":3,"value":1}},
@@ -45,7 +45,7 @@ export const SCHEDULES: Readonly<Record<string, Schedule>> = JSON.parse(`{
 {"atUs":444147,"change":{"type":"stop","member":5}},
 {"atUs":470147,"change":{"type":"write","member":1,"value":3}},
 {"atUs":531147,"change":{"type":"cut","links":[]}}
-] }], "steps": [[157400,218400],[219400,443147],[469147,530147],[533147,683132]] },
+] }], "steps": [[157400,218400],[219400,443147],[469147,530147],[533147,683134]] },
 "figure8": { "runs": [{ "first": 0, "changes": [
 {"atUs":333698,"change":{"type":"cut","links":[[1,3],[3,1],[1,4],[4,1],[1,5],[5,1],[2,3],[3,2],[2,4],[4,2],[2,5],[5,2]]}},
 {"atUs":343698,"change":{"type":"write","member":1,"value":1}},
@@ -89,21 +89,21 @@ export const SCHEDULES: Readonly<Record<string, Schedule>> = JSON.parse(`{
 "reads": { "runs": [{ "first": 0, "changes": [
 {"atUs":146602,"change":{"type":"write","member":3,"value":1}},
 {"atUs":218855,"change":{"type":"read","member":3}},
-{"atUs":267812,"change":{"type":"cut","links":[[2,1],[1,2],[2,4],[4,2],[2,5],[5,2],[3,1],[1,3],[3,4],[4,3],[3,5],[5,3]]}},
-{"atUs":283812,"change":{"type":"read","member":3}}
+{"atUs":267825,"change":{"type":"cut","links":[[2,1],[1,2],[2,4],[4,2],[2,5],[5,2],[3,1],[1,3],[3,4],[4,3],[3,5],[5,3]]}},
+{"atUs":283825,"change":{"type":"read","member":3}}
 ] }, { "first": 2, "changes": [
 {"atUs":362699,"change":{"type":"write","member":3,"value":1}},
 {"atUs":431206,"change":{"type":"cut","links":[[2,1],[1,2],[2,4],[4,2],[2,5],[5,2],[3,1],[1,3],[3,4],[4,3],[3,5],[5,3]]}},
-{"atUs":746153,"change":{"type":"write","member":1,"value":2}},
-{"atUs":811974,"change":{"type":"read","member":3}}
+{"atUs":746166,"change":{"type":"write","member":1,"value":2}},
+{"atUs":811987,"change":{"type":"read","member":3}}
 ] }, { "first": 3, "changes": [
 {"atUs":231044,"change":{"type":"write","member":3,"value":1}},
 {"atUs":303328,"change":{"type":"read","member":3}},
 {"atUs":337849,"change":{"type":"clock","member":3,"percent":20}},
 {"atUs":337849,"change":{"type":"cut","links":[[2,1],[1,2],[2,4],[4,2],[2,5],[5,2],[3,1],[1,3],[3,4],[4,3],[3,5],[5,3]]}},
-{"atUs":539267,"change":{"type":"write","member":1,"value":2}},
-{"atUs":605204,"change":{"type":"read","member":3}}
-] }], "steps": [[217855,266812],[282812,333812],[810974,819534],[302328,336849],[604204,655204]] },
+{"atUs":539254,"change":{"type":"write","member":1,"value":2}},
+{"atUs":605191,"change":{"type":"read","member":3}}
+] }], "steps": [[217855,266825],[282825,333825],[810987,819556],[302328,336849],[604191,655191]] },
 "membership": { "runs": [{ "first": 0, "changes": [
 {"atUs":318475,"change":{"type":"write","member":3,"value":1}},
 {"atUs":382416,"change":{"type":"members","member":3,"add":[4],"promote":[],"remove":[]}},
@@ -117,22 +117,22 @@ export const SCHEDULES: Readonly<Record<string, Schedule>> = JSON.parse(`{
 {"atUs":450979,"change":{"type":"members","member":3,"add":[5],"promote":[],"remove":[]}},
 {"atUs":537911,"change":{"type":"cut","links":[[1,3],[3,1],[1,4],[4,1],[1,5],[5,1],[2,3],[3,2],[2,4],[4,2],[2,5],[5,2]]}},
 {"atUs":547911,"change":{"type":"members","member":3,"add":[],"promote":[4,5],"remove":[]}},
-{"atUs":861697,"change":{"type":"write","member":1,"value":2}},
-{"atUs":861697,"change":{"type":"write","member":3,"value":3}}
+{"atUs":861711,"change":{"type":"write","member":1,"value":2}},
+{"atUs":861711,"change":{"type":"write","member":3,"value":3}}
 ] }, { "first": 3, "changes": [
 {"atUs":318475,"change":{"type":"write","member":3,"value":1}},
 {"atUs":381416,"change":{"type":"members","member":3,"add":[4],"promote":[],"remove":[]}},
 {"atUs":450979,"change":{"type":"members","member":3,"add":[5],"promote":[],"remove":[]}},
 {"atUs":537911,"change":{"type":"cut","links":[[1,3],[3,1],[1,4],[4,1],[1,5],[5,1],[2,3],[3,2],[2,4],[4,2],[2,5],[5,2]]}},
 {"atUs":547911,"change":{"type":"members","member":3,"add":[],"promote":[4,5],"remove":[]}},
-{"atUs":840697,"change":{"type":"write","member":1,"value":2}},
-{"atUs":840697,"change":{"type":"write","member":3,"value":3}}
+{"atUs":840711,"change":{"type":"write","member":1,"value":2}},
+{"atUs":840711,"change":{"type":"write","member":3,"value":3}}
 ] }, { "first": 4, "changes": [
 {"atUs":318475,"change":{"type":"write","member":3,"value":1}},
 {"atUs":381416,"change":{"type":"stop","member":2}},
 {"atUs":401416,"change":{"type":"members","member":3,"add":[4],"promote":[],"remove":[]}},
-{"atUs":479287,"change":{"type":"members","member":3,"add":[],"promote":[4],"remove":[2]}}
-] }], "steps": [[381416,461979],[517657,573657],[860697,919283],[644214,919283],[478287,559372]] },
+{"atUs":479301,"change":{"type":"members","member":3,"add":[],"promote":[4],"remove":[2]}}
+] }], "steps": [[381416,461979],[517657,573657],[860711,919297],[644206,919297],[478301,559386]] },
 "paxos": { "runs": [{ "first": 0, "changes": [
 {"atUs":125634,"change":{"type":"stop","member":3}},
 {"atUs":315613,"change":{"type":"cut","links":[[1,3],[3,1],[1,4],[4,1],[1,5],[5,1],[2,3],[3,2],[2,4],[4,2],[2,5],[5,2]]}},

@@ -68,7 +68,7 @@ describe('the step-by-step explanation of a failing run', () => {
 
   test('shows the writer complaining about the lost write, even while another client has a pending read', async () => {
     const { drawnSceneAt, lastStep } = await findFailingRun('s1-confirms-before-copying');
-    expect(drawnSceneAt(lastStep.atUs).clients?.map(({ bubbleText }) => bubbleText)).toContain('You said 1 was saved!');
+    expect(drawnSceneAt(lastStep.atUs).clients?.map(({ bubbleText }) => bubbleText)).toContain('You said 2 was saved!');
   });
 
   test('describes a stale read, and the replica that served it', async () => {

@@ -2,7 +2,7 @@ import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Frame, Test } from '../pictures/seeds/recording.ts';
 import { type Call, lostWritesAt, statesAt, type Track } from '../pictures/timeline/timeline.ts';
 
-const [A, B, C] = [1, 2, 3] as const;
+const [B, C, D] = [2, 3, 4] as const;
 
 const QUORUM_BUG = 's1-half-commits';
 const DISK_BUG = 'r2-acknowledged-before-durable';
@@ -114,15 +114,15 @@ export const chaos: PictureLesson<'seeds'> = {
         { type: 'showRuns', runs: [{ ...FAILING_RUN, title: `Run ${SEED}` }] },
         { type: 'play' },
       ],
-      explanation: say`In run 11, the leader ${A} and replica ${B} are cut off from the rest, yet ${A} reports a write as saved. The other three elect ${C}, which has never heard of that write.`,
+      explanation: say`In run 11, the leader ${D} and replica ${C} are cut off from the rest, yet ${D} reports a write as saved. The other three elect ${B}, which has never heard of that write.`,
       claims: {
         'run 11 fails': (seen) =>
           seen.end.searches[1]?.failedBySeed[SEED - 1] === true && getVerdict(seen, 0)?.hasViolation === true,
         'a leader that is cut off reports a write as saved': (seen) => commitsWhileIsolated(seen, 0),
         'that write is marked as lost': (seen) => commitsWhileIsolated(seen, 0, writesMarkedLost(seen.end, 0)),
-        'in the end A and B are cut off, and C leads': ({ end }) =>
+        'in the end C and D are cut off, and B leads': ({ end }) =>
           end.timeline?.tracks[0]?.bands.map(({ states }) => states.at(-1)?.state).join() ===
-          'cut off,cut off,leads,follows,follows',
+          'follows,leads,cut off,cut off,follows',
       },
     },
     {
