@@ -7,7 +7,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster } from './kv/cluster.ts';
-import { describeMachine, type LoadSummary, measureWarm, summarize, warmUpByCount } from './kv/kv.ts';
+import { describeMachine, type LoadSummary, measureAlternating, measureWarm, summarize } from './kv/kv.ts';
 import { LoadGenerator } from './kv/load.ts';
 import { formatInteger, formatQuotient, markdownTable } from './markdown.ts';
 import { createPolderRequests } from './registers/requests.ts';
@@ -22,10 +22,11 @@ const PROTOCOLS: readonly { title: string; name: string; members: number; write:
   { title: 'Raft', name: 'raft', members: 4, write: 'put' },
   { title: 'PBFT', name: 'pbft', members: 4, write: 'put' },
 ];
-const FULL_PLAN = { callers: [1, 64], rounds: 7, sliceMs: 1_000 } as const;
-const QUICK_PLAN = { callers: [1, 64], rounds: 3, sliceMs: 700 } as const;
+const FULL_PLAN = { rounds: 7, sliceMs: 1_000 } as const;
+const QUICK_PLAN = { rounds: 3, sliceMs: 700 } as const;
+const MANY_CALLERS = 64;
 /** Each member compiles its own code. A shorter warm-up would compare the protocols' compile times. */
-const WARM_UP = { callers: 64, requests: 100_000, maxSlices: 40 } as const;
+const WARM_UP = { rounds: 15, sliceMs: 2_000 } as const;
 const KEY_COUNT = 1_000;
 const VALUE_BYTES = 256;
 
@@ -63,10 +64,10 @@ export async function benchConsensus(progress: (line: string) => void, quick: bo
   }
   const createLoadRunners = (callers: number) =>
     generators.map((generator, i) => (ms: number) => generator.run(PROTOCOLS[i]?.write ?? 'put', callers, ms));
-  for (const runLoad of createLoadRunners(WARM_UP.callers))
-    await warmUpByCount(runLoad, WARM_UP.requests, WARM_UP.maxSlices);
+  await measureAlternating(createLoadRunners(MANY_CALLERS), WARM_UP);
   const rows: Row[] = [];
-  for (const callers of plan.callers) {
+  // Many callers come first, because they would need another warm-up after the long row of a single caller.
+  for (const callers of [MANY_CALLERS, 1]) {
     progress(`measuring writes, callers: ${callers}`);
     const slices = await measureWarm(createLoadRunners(callers), callers, plan);
     for (const [i, { title: protocol, members }] of PROTOCOLS.entries()) {
