@@ -12,7 +12,7 @@ const toRecorded = <Job extends { readonly value: unknown }>(job: Job) => ({
 const sortById = (jobs: readonly ExpectedJob[]) => jobs.toSorted((a, b) => (a.id < b.id ? -1 : 1));
 
 /** Runs one job at a time until only `remaining` jobs are left, and returns the jobs in the order of their starts. */
-async function workOff(queue: Queue<unknown>, remaining: number): Promise<ExpectedJob[]> {
+async function workOff(queue: Queue<unknown>, remaining: number, isPaused = false): Promise<ExpectedJob[]> {
   const started: ExpectedJob[] = [];
   const stopController = new AbortController();
   const worker = queue.work(({ id, value, attempt }) => void started.push(toRecorded({ id, value, attempt })), {
@@ -25,6 +25,13 @@ async function workOff(queue: Queue<unknown>, remaining: number): Promise<Expect
     return running === 0 && waiting <= remaining;
   };
   try {
+    if (isPaused) {
+      // Until its lease expires, a dead worker owns a share of the jobs, which others may overtake.
+      await waitFor('the rescue of a dead worker’s jobs', async () => (await queue.status()).running === 0, {
+        pollMs: 100,
+      });
+      await queue.resume();
+    }
     await waitFor('the due jobs to finish', isDone, { pollMs: 100 });
   } finally {
     stopController.abort();
@@ -38,8 +45,7 @@ async function expectQueue(queue: Queue<unknown>, { isPaused, ready, delayed, fa
   expect([status.waiting + status.running, status.isPaused]).toEqual([ready.length + delayed.length, isPaused]);
   expect(sortById((await queue.failed()).map(toRecorded))).toMatchObject(sortById(failed));
 
-  if (isPaused) await queue.resume();
-  const started = await workOff(queue, delayed.length);
+  const started = await workOff(queue, delayed.length, isPaused);
   expect(sortById(started)).toMatchObject(sortById(ready));
   for (const ids of sequences) expect(started.map(({ id }) => id).filter((id) => ids.includes(id))).toEqual(ids);
 
