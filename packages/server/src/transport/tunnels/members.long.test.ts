@@ -50,8 +50,8 @@ test('under PBFT, a member with one working link writes and reads', async () => 
   keepOnlyLink(4, 3);
   await expect.poll(() => cluster[3]?.put('key', 'relayed', LIMIT), PATIENT).toBeDefined();
   // The member counts as cut off until its tunnels are open, and the put may have ended before that.
-  const readValue = async () => String(Buffer.from((await cluster[3]?.get('key', LIMIT))?.value ?? []));
-  await expect.poll(readValue, PATIENT).toBe('relayed');
+  const { entry } = await vi.waitFor(async () => ({ entry: await cluster[3]?.get('key', LIMIT) }), PATIENT);
+  expect(String(Buffer.from(entry?.value ?? []))).toBe('relayed');
   await expect.poll(() => readStatus(cluster[3], 'peersRelayed'), PATIENT).toHaveLength(2);
 });
 
