@@ -58,6 +58,7 @@ export class Leadership extends SerializableState implements ReadLeader {
   readonly #rules: RaftRules;
   /** The lease duration: a tenth less than the election timeout, to allow for clock drift. 0 if leases are off. */
   readonly #leaseUs: number;
+  readonly #commitDelayUs: number;
   readonly #snapshotSender: SnapshotSender<RaftMessage>;
   #progress = new Map<number, Progress>();
   #uncommittedBytes = 0;
@@ -72,8 +73,8 @@ export class Leadership extends SerializableState implements ReadLeader {
   #commitBroadcastDeadlineUs = 0;
   /** When an entry was last appended or committed. */
   #lastActivityUs = 0;
-  /** The time without such activity before the newest entry. */
-  #pauseUs = 0;
+  /** Whether the newest entry came after `#commitDelayUs` without such activity. */
+  #isAfterPause = false;
   /** No other leader can be elected before this time. 0 if this is not known, or leases are off. */
   #leaseUntilUs = 0;
   /** Rounds that no majority has acknowledged yet. Used for leases. */
@@ -92,7 +93,7 @@ export class Leadership extends SerializableState implements ReadLeader {
     super();
     const { context, election, log, membership, rules } = options;
     const { leaseReads = false, snapshots } = options.raftOptions;
-    const { electionTimeoutUs } = context.timing;
+    const { electionTimeoutUs, heartbeatUs } = context.timing;
     this.#options = options;
     this.#context = context;
     this.#term = election.term;
@@ -100,6 +101,7 @@ export class Leadership extends SerializableState implements ReadLeader {
     this.#membership = membership;
     this.#rules = rules;
     this.#leaseUs = leaseReads ? electionTimeoutUs - Math.ceil(electionTimeoutUs / 10) : 0;
+    this.#commitDelayUs = Math.ceil(heartbeatUs / COMMIT_DELAY_DIVISOR);
     const transfer = { ...DEFAULT_SNAPSHOT_TRANSFER, ...snapshots };
     this.#snapshotSender = new SnapshotSender(context, transfer, (chunk, done) => this.#buildChunkMessage(chunk, done));
     this.#trackPeers();
@@ -165,7 +167,7 @@ export class Leadership extends SerializableState implements ReadLeader {
 
   #appendEntry(origin: Origin | null, command: Uint8Array): void {
     this.#uncommittedBytes += command.length;
-    this.#pauseUs = this.#context.nowUs - this.#lastActivityUs;
+    this.#isAfterPause = this.#context.nowUs - this.#lastActivityUs >= this.#commitDelayUs;
     this.#lastActivityUs = this.#context.nowUs;
     const entry = { term: this.#term, index: this.#log.lastIndex + 1, origin, command };
     this.#log.append(entry);
@@ -181,11 +183,9 @@ export class Leadership extends SerializableState implements ReadLeader {
    * short delay, because a separate message would cost each peer a process wake-up.
    */
   replicate(): void {
-    const { nowUs, timing } = this.#context;
-    const maxDelayUs = Math.ceil(timing.heartbeatUs / COMMIT_DELAY_DIVISOR);
+    const { nowUs } = this.#context;
     const isCommitBroadcastDue =
-      this.#pauseUs >= maxDelayUs ||
-      (this.#commitBroadcastDeadlineUs !== 0 && nowUs >= this.#commitBroadcastDeadlineUs);
+      this.#isAfterPause || (this.#commitBroadcastDeadlineUs !== 0 && nowUs >= this.#commitBroadcastDeadlineUs);
     let isCommitDelayed = false;
     for (const progress of this.#progress.values()) {
       while (progress.state !== 'snapshot' && progress.nextIndex <= this.#log.lastIndex) {
@@ -200,7 +200,7 @@ export class Leadership extends SerializableState implements ReadLeader {
       else if (hasNewCommit) isCommitDelayed = true;
     }
     if (!isCommitDelayed) this.#commitBroadcastDeadlineUs = 0;
-    else if (this.#commitBroadcastDeadlineUs === 0) this.#commitBroadcastDeadlineUs = nowUs + maxDelayUs;
+    else if (this.#commitBroadcastDeadlineUs === 0) this.#commitBroadcastDeadlineUs = nowUs + this.#commitDelayUs;
     if (this.#transferTarget !== 0) this.#sendTimeoutNow();
   }
 
@@ -548,7 +548,7 @@ export class Leadership extends SerializableState implements ReadLeader {
     this.#quorumDeadlineUs = field(varint, this.#quorumDeadlineUs);
     this.#commitBroadcastDeadlineUs = field(varint, this.#commitBroadcastDeadlineUs);
     this.#lastActivityUs = field(varint, this.#lastActivityUs);
-    this.#pauseUs = field(varint, this.#pauseUs);
+    this.#isAfterPause = field(bool, this.#isAfterPause);
     this.#changeId = field(varint, this.#changeId);
     this.#timeoutNowSentTo = field(varint, this.#timeoutNowSentTo);
     this.#hasSentTimeoutNow = field(bool, this.#hasSentTimeoutNow);
