@@ -84,10 +84,10 @@ export function limitBandwidth(id: number, rate: string, direction: 'in' | 'out'
   else execFileSync('tc', ['-n', `m${id}`, 'qdisc', 'add', 'dev', 'peers', 'root', ...bucket]);
 }
 
-/** Stops and continues processes until they have ended. */
-export function pauseRepeatedly(pids: readonly number[], pauseMs: number, runMs: number): void {
-  const loop = `while kill -STOP "$@"; do sleep ${pauseMs / 1_000}; kill -CONT "$@"; sleep ${runMs / 1_000}; done`;
-  spawn(...withParentDeathSignal('sh', ['-c', loop, 'sh', ...pids.map(String)]), { stdio: 'ignore' });
+/** Stops and continues a process until it has ended. */
+export function pauseRepeatedly(pid: number, pauseMs: number, runMs: number): void {
+  const loop = `while kill -STOP ${pid}; do sleep ${pauseMs / 1_000}; kill -CONT ${pid}; sleep ${runMs / 1_000}; done`;
+  spawn(...withParentDeathSignal('sh', ['-c', loop]), { stdio: 'ignore' });
 }
 
 /** Runs `work` once all members acknowledge puts, and kills them afterwards. */

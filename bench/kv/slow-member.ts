@@ -48,7 +48,7 @@ function narrowLinks(id: number): void {
 }
 
 const ROWS: Readonly<Record<string, Row>> = {
-  pauses: { title: 'pauses for 300 ms of every 400', slowDown: (_, pid) => pauseRepeatedly([pid], 300, 100) },
+  pauses: { title: 'pauses for 300 ms of every 400', slowDown: (_, pid) => pauseRepeatedly(pid, 300, 100) },
   cpu: { title: 'runs for 5 ms of every 100', slowDown: (_, pid) => limitCpu([pid], 0.05) },
   disk: { title: 'syncs take 300 ms', slowDown: delaySyncs },
   links: { title: 'links of 100 kB/s', slowDown: narrowLinks },
