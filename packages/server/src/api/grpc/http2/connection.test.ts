@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { afterEach, expect, test, vi } from 'vitest';
 import { ServerConnection } from './connection.ts';
@@ -10,7 +11,7 @@ test('a connection with many open calls gets a tenth of the time slice', async (
   const callMs = 1 / 64;
   let servedCount = 0;
   vi.spyOn(performance, 'now').mockImplementation(() => servedCount * callMs);
-  const socket = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() });
+  const socket = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() }) as Socket;
   const pausedAtMs = [0];
   socket.on('pause', () => pausedAtMs.push(performance.now()));
   await new Promise<void>((resolve) => {
