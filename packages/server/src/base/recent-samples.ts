@@ -21,8 +21,8 @@ export class RecentSamples {
     return this.#getNthLargest(SAMPLE_COUNT / 2);
   }
 
-  get upperQuartile(): number {
-    return this.#getNthLargest(this.#values.length / 4);
+  get upperOctile(): number {
+    return this.#getNthLargest(this.#values.length / 8);
   }
 
   #getNthLargest(rank: number): number {

@@ -11,7 +11,7 @@ export class PeerRecord {
   readonly roundTripsMs = new RecentSamples();
   /** The shortest round trip. A pause or a queue only adds to it. */
   distanceMs = Infinity;
-  /** The upper quartile of the peer's own delay, from its latest ping. */
+  /** The upper octile of the peer's own delay, from its latest ping. */
   reportedDelayMs = Infinity;
 }
 

@@ -79,7 +79,7 @@ export class DelayMonitor {
   }
 
   /** Returns the longer of a sync and the round trip to a majority. It is infinite if no majority can be pinged. */
-  getDelayMs(statistic: 'latest' | 'median' | 'upperQuartile'): number {
+  getDelayMs(statistic: 'latest' | 'median' | 'upperOctile'): number {
     return Math.max(
       this.#syncsMs[statistic],
       this.#getMajorityMs((peer) => peer.roundTripsMs[statistic]),
@@ -124,7 +124,7 @@ export class DelayMonitor {
     for (const peer of peers)
       if (!this.#pinged.has(peer) && this.whySlow === null) links.records.get(peer).distanceMs = Infinity;
     this.#pinged = new Map(peers.map((peer) => [peer, null]));
-    const delayMs = this.getDelayMs('upperQuartile');
+    const delayMs = this.getDelayMs('upperOctile');
     const activeMs = Math.max(0, this.#usedUntilMs - nowMs);
     for (const peer of this.#pinged.keys()) send(peer, { type: 'ping', dueAtMs: this.#dueAtMs, delayMs, activeMs });
     this.whySlow = this.#explainSlowness();
