@@ -1,3 +1,4 @@
+import { randomAt } from '@polder/core';
 import { afterEach, expect, it, vi } from 'vitest';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { PeerRecords } from '../../transport/peer-records.ts';
@@ -10,8 +11,8 @@ afterEach(() => void vi.restoreAllMocks());
 
 /** A member with an offset runs only at that moment of every 100 ms. Returns the members that find themselves slow. */
 function listSlowMembers(seed: number, offsetsMs: Partial<Record<number, number>>): number[] {
-  let state = seed * 7_919;
-  vi.spyOn(Math, 'random').mockImplementation(() => (state = (state * 48_271) % 2_147_483_647) / 2_147_483_647);
+  let drawCount = 0;
+  vi.spyOn(Math, 'random').mockImplementation(() => randomAt(seed, 0, 0, drawCount++) / 2 ** 32);
   const events = new Set<{ atMs: number; run: () => void }>();
   const slow = new Set<number>();
   let nowMs = 0;
