@@ -14,16 +14,18 @@ const SLOW_LEADER = {
   linkBytesPerMs: 100_000,
   isEnabled: true,
   running: [1, 2, 3],
+  electionAtMs: Infinity,
 };
 
-/** Member 1 leads for a minute, because every transfer fails. Returns the seconds at which it tried. */
+/** Every transfer fails, so member 1 leads until member 3 is elected. Returns the seconds of a minute's attempts. */
 function listTransfers(overrides: Partial<typeof SLOW_LEADER>): number[] {
   const facts = { ...SLOW_LEADER, ...overrides };
   const seconds: number[] = [];
   let nowMs = 0;
+  const getLeader = () => (nowMs < facts.electionAtMs ? 1 : 3);
   const configuration = { members: [1, 2, 3].map((id) => ({ id, votes: true })), joint: false };
   const records = new PeerRecords();
-  for (const id of [2, 3]) records.get(id).reportedDelayMs = facts.followerMs;
+  for (const id of [1, 2, 3]) records.get(id).reportedDelayMs = facts.followerMs;
   const members: SlowLeaderTransfer[] = [1, 2, 3].map(
     (member) =>
       new SlowLeaderTransfer({
@@ -31,8 +33,11 @@ function listTransfers(overrides: Partial<typeof SLOW_LEADER>): number[] {
         clock: { ...SYSTEM_CLOCK, nowMs: () => nowMs },
         links: { records, reachable: () => facts.running.filter((id) => id !== member) },
         delays: { getDelayMs: (statistic) => (statistic === 'latest' ? facts.latestMs : facts.medianMs) },
-        status: () =>
-          ({ role: member === 1 ? 'leader' : 'follower', term: 1, leader: 1, commitIndex: 9, configuration }) as never,
+        status: () => {
+          const leader = getLeader();
+          const role = member === leader ? 'leader' : 'follower';
+          return { role, term: leader, leader, commitIndex: 9, configuration } as never;
+        },
         isEnabled: () => facts.isEnabled,
         getMatchIndex: () => facts.matchIndex,
         readUsage: () => ({ cpuMs: facts.cores * nowMs, bytes: 2 * facts.loadBytesPerMs * nowMs }),
@@ -44,7 +49,7 @@ function listTransfers(overrides: Partial<typeof SLOW_LEADER>): number[] {
         transfer: () => void seconds.push(Math.floor(nowMs / 1_000)),
       }),
   );
-  for (nowMs = 250; nowMs < 60_000; nowMs += 250) members[0]?.onRound();
+  for (nowMs = 250; nowMs < 60_000; nowMs += 250) members[getLeader() - 1]?.onRound();
   return seconds;
 }
 
@@ -53,6 +58,10 @@ it.each([
   ['is blocked by its own application', { cores: 0.9, loadBytesPerMs: 1 }],
 ])('a leader that %s tries to hand over, with waits that double', (_, facts) => {
   expect(listTransfers(facts)).toEqual([4, 12, 28]);
+});
+
+it('the wait stays long after an election that a member wins without a trial', () => {
+  expect(listTransfers({ electionAtMs: 13_000 })).toEqual([4, 12, 13 + 16]);
 });
 
 it.each([

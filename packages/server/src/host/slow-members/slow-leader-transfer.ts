@@ -37,7 +37,7 @@ export class SlowLeaderTransfer {
   /** The load of one link. */
   readonly #bytesPerMs = new RecentSamples();
   #lastRound = { atMs: 0, cpuMs: 0, bytes: 0, commitIndex: 0, ledTerm: 0 };
-  /** How long this member must lead before it transfers. It inherits that from its predecessor. */
+  /** How long this member must lead before it transfers. Each transfer sets that for all members. */
   #backoff = { waitMs: FIRST_WAIT_MS, sinceMs: 0 };
   #nextTrialAtMs = 0;
   /** The trial that this member has requested as the leader. */
@@ -66,13 +66,16 @@ export class SlowLeaderTransfer {
   }
 
   onMessage(from: number, message: DelayMessage): void {
-    const { send, status, transfer, delays } = this.#options;
+    const { links, send, status, transfer, delays } = this.#options;
     if (message.type === 'trial' && from === status().leader) this.#runTrial(from, message);
     if (message.type === 'trialPing') send(from, { type: 'trialPong', id: message.id });
     if (message.type === 'trialPong') this.#onTrialPong(from, message.id);
+    if (message.type === 'wait') this.#setWait(message.waitMs);
     if (message.type === 'trialPassed' && message.id === this.#requested?.id && status().role === 'leader') {
-      // The wait also applies if the transfer fails.
-      this.#setWait(this.#requested.waitMs);
+      // The wait applies to whoever leads next, even if the transfer fails or an election follows it.
+      const { waitMs } = this.#requested;
+      for (const peer of links.reachable()) send(peer, { type: 'wait', waitMs });
+      this.#setWait(waitMs);
       this.#beginWait();
       transfer(from, delays.getDelayMs('median'));
     }
@@ -121,6 +124,7 @@ export class SlowLeaderTransfer {
       2 * voters.filter((each) => reached.has(each)).length > voters.length;
     if (!votingSets(status().configuration).every(isMajority)) return;
     this.#running = null;
+    // A leader that runs 0.6.0 sends no `wait`.
     this.#setWait(trial.waitMs);
     send(leader, { type: 'trialPassed', id });
   }

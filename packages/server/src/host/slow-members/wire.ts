@@ -9,6 +9,7 @@ const FIELDS = {
   trialPing: ['id'],
   trialPong: ['id'],
   trialPassed: ['id'],
+  wait: ['waitMs'],
 } as const;
 
 type Type = keyof typeof FIELDS;
