@@ -1,7 +1,15 @@
 import { withDefaults } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
 import { type RequestIdentity } from '../http/request-identity.ts';
-import { type CopyOutcome, distinguish, findAudience, findScope, type Scope, shareOutcome } from '../http/sharing.ts';
+import {
+  type CopyOutcome,
+  distinguish,
+  findAudience,
+  findScope,
+  type Scope,
+  shareOutcome,
+  warnIfCookieIsShared,
+} from '../http/sharing.ts';
 import { type Call, markAsShared, type Work } from '../pipeline/call.ts';
 import { type Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
@@ -101,6 +109,7 @@ export class Coalesce extends Policy<never, 'key'> {
         leave();
         return runAlone();
       }
+      warnIfCookieIsShared(outcome, request, call.reporter.pipeline);
     }
     const copyOutcome = await flight.outcomeFactory;
     if (signal.aborted) return { ok: false, error: signal.reason };
