@@ -1,6 +1,7 @@
 /** The store for express-session on one member. The clock of the test is that of both the member and the web process. */
 import { once } from 'node:events';
 import { ServerResponse } from 'node:http';
+import { connect as connectHttp2, createServer as createHttp2Server } from 'node:http2';
 import { ClientError } from '@polder/client';
 import { RegisterStore, saveFirst } from '@polder/client/express-session';
 import { startCluster } from '@polder/server';
@@ -306,6 +307,43 @@ test('saveFirst passes on the last chunk of a streamed response, with or without
   const { url, visit } = await logIn(new RegisterStore(intercept()), saveFirst);
   for (const path of ['/streamed', '/streamed?changes=1'])
     expect([await visit(path), await (await fetch(url + path)).text()]).toEqual(['[1]', '[1]']);
+});
+
+test.each([
+  ['a function', () => {}],
+  ['an object', { id: 1 }],
+])('saveFirst sends the response if the application has set res.stream to %s', async (_, stream) => {
+  const addStream = (_request, response, next) => {
+    response.stream = stream;
+    next();
+  };
+  const { visit } = await logIn(new RegisterStore(intercept()), addStream, saveFirst);
+  expect(await visit('/streamed?changes=1')).toBe('[1]');
+});
+
+test('over HTTP/2, saveFirst holds back the stream of the response until the last write has ended', async () => {
+  const write = Promise.withResolvers();
+  const store = new RegisterStore(intercept((send) => write.promise.then(send)));
+  const corked = Promise.withResolvers();
+  const server = createHttp2Server((request, response) => {
+    Object.assign(request, { sessionID: 'a', sessionStore: store });
+    const end = response.end.bind(response);
+    // Like express-session, this begins a write, sends the body, and ends the response after the write.
+    response.end = (body) => {
+      store.set('a', create('ann'), () => end());
+      response.write(body);
+    };
+    saveFirst(request, response, () => response.end('ann'));
+    corked.resolve(response.stream.writableCorked);
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const client = connectHttp2(`http://127.0.0.1:${server.address().port}`);
+  onTestFinished(() => client.destroy());
+  const body = client.request().setEncoding('utf8').toArray();
+  expect(await corked.promise).toBe(1);
+  write.resolve();
+  expect(await body).toEqual(['ann']);
 });
 
 test('saveFirst leaves a failed save to the handler that has waited for it', async () => {

@@ -7,6 +7,7 @@ interface Session {
 }
 
 interface SessionRequest {
+  readonly httpVersionMajor?: number | undefined;
   readonly session?: Session | undefined;
   readonly sessionID?: string | undefined;
   readonly sessionStore?: object | undefined;
@@ -76,7 +77,9 @@ export function saveFirst(request: SessionRequest, response: ServerResponse, nex
   // express-session may begin a write of its own, and sends the headers without waiting for it.
   const endAfterLastWrite = (args: Parameters<typeof end>): ServerResponse => {
     // Node would send the last chunk of a corked response after the terminator, so the layer below is corked instead.
-    const output = (response as { stream?: Writable }).stream ?? response.socket;
+    // Under HTTP/1, a property `stream` is the application's own.
+    const stream = request.httpVersionMajor === 2 ? (response as { stream?: Writable }).stream : undefined;
+    const output = stream ?? response.socket;
     output?.cork();
     const uncork = (): void => void (response.writableEnded || output?.uncork());
     try {
