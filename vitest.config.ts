@@ -11,7 +11,7 @@ const setupFile = (name: string): string => fileURLToPath(new URL(`test/support/
  * finished.
  */
 const SLOWEST_FILES =
-  /\/(readme|installed|year|node-parallel|etcd-alerts|gallery|chaos\.process|clusters|lesson-pictures|lab|simulation-guide|crash|lock\.process|hunt\/search|hunt\/links|ordinary-use)\.long\.test\.ts$/;
+  /\/(readme|installed|year|node-parallel|etcd-alerts|gallery|chaos\.process|clusters|lesson-pictures|lab|simulation-guide|crash|lock\.process|hunt\/search|hunt\/links|ordinary-use|calls)\.long\.test\.ts$/;
 
 class SlowestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

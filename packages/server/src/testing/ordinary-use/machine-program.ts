@@ -1,6 +1,6 @@
 /** A machine with a member, with the clients, or with both. All have default settings. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '@polder/client';
+import { connect, inProcess } from '@polder/client';
 import { startMember } from '../../embed/member/member.ts';
 import { MethodMetrics } from '../../metrics/grpc-metrics.ts';
 import { realFileSystem } from '../../storage/disk/file-system.ts';
@@ -8,6 +8,7 @@ import { Peer } from '../../transport/peer.ts';
 import { oracle as meter } from '../hunt/current-oracle.ts';
 import { CLIENT_PORT, PEER_PORT } from '../hunt/hosts.ts';
 import { wrapMethod } from '../hunt/wrap-method.ts';
+import { runLoad } from './load.ts';
 import { WORKLOADS } from './workloads.ts';
 
 /** The members use this time to agree on their rules, and to start their registers. */
@@ -44,13 +45,19 @@ async function runMember() {
     if (machine === 1) meter.onPlaced();
     else await member.transferLeadership('m1');
   }
+  return member;
 }
 
-async function runClients() {
+async function runClients(member) {
   while (!meter.isPlaced) await sleep(100);
   await sleep(SETTLING_MS);
-  meter.end(await WORKLOADS[work](() => connect([`member-${contact}:${CLIENT_PORT}`])));
+  const connectTo = (id) => connect([`member-${id}:${CLIENT_PORT}`]);
+  if (typeof work === 'string') return meter.getCosts(await WORKLOADS[work](() => connectTo(contact)));
+  return runLoad(
+    work.isEmbedded ? [inProcess(member)] : await Promise.all((work.contacts ?? [contact]).map(connectTo)),
+    work,
+  );
 }
 
-if (machine <= memberCount) await runMember();
-if (machine === clientMachine) await runClients();
+const member = machine <= memberCount ? await runMember() : null;
+if (machine === clientMachine) meter.figures = await runClients(member);

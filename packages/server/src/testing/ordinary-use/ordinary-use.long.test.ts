@@ -1,35 +1,48 @@
-import { readFileSync, writeFileSync } from 'node:fs';
-import { formatTable, tableRows } from '@polder/test-support/markdown';
-import { afterAll, expect, test } from 'vitest';
-import { measure } from './measure.ts';
+import { testFigures } from '@polder/test-support/committed-figures';
+import { LOCAL_MS, measure, RACK } from './measure.ts';
 
-const PAGE = new URL('README.md', import.meta.url);
-const TOLERANCE = 0.1;
-const isRewriting = process.env.POLDER_REWRITE_TABLE === '1';
+/** The round trips between the members' sites. */
+const REGIONS_MS = [
+  [LOCAL_MS, 12, 70],
+  [12, LOCAL_MS, 70],
+  [70, 70, LOCAL_MS],
+];
 
-const page = readFileSync(PAGE, 'utf8');
-const [header, , ...rows] = tableRows(page);
-const columns = header.slice(2);
+const PLACES = {
+  'one member': { ...RACK, memberCount: 1, syncMs: 20 },
+  rack: RACK,
+  regions: { ...RACK, roundTripsMs: REGIONS_MS },
+  'far region': { ...RACK, roundTripsMs: REGIONS_MS, contact: 3 },
+  // A narrow link of the clients' own would pace them, and so spare the members' links.
+  '10 Mbit/s': { ...RACK, bytesPerSecond: 1_250_000, clientMachine: 1 },
+};
 
-function isWorse(column, measured, committed) {
-  if (measured === '' || committed === '') return measured !== committed;
-  if (column === 'workers') return Number(measured) < committed * (1 - TOLERANCE);
-  return !(Number(measured) <= committed * (column === 'failed' ? 1 : 1 + TOLERANCE));
-}
+const WORK_BY_PLACE = {
+  'one member': ['put, then read', 'bursts of puts'],
+  rack: ['nothing', 'puts', 'bursts of puts', 'small import', 'lock', 'jobs, concurrency 1', 'jobs, concurrency 10'],
+  regions: ['put, then read', 'bursts of strong writes', 'lock'],
+  'far region': ['put, then read', 'bursts of puts'],
+  '10 Mbit/s': ['bursts of puts', 'large import'],
+};
 
-const format = (figure) => (figure === undefined ? '' : String(Number(figure.toPrecision(3))));
+const COST = { findLimit: (committed) => 1.1 * committed };
 
-test.for(rows)('ordinary use costs no more than the table says: %s, %s', async (row) => {
-  const [place, work, ...committed] = row;
-  const figures = await measure(place, work);
-  const measured = columns.map((column) => format(figures[column]));
-  if (isRewriting) return void row.splice(2, Infinity, ...measured);
-  const regressions = columns.flatMap((column, index) =>
-    isWorse(column, measured[index], committed[index]) ? `${column}: ${measured[index]}, was ${committed[index]}` : [],
-  );
-  expect(regressions, 'Repair this, or rewrite the table and say why in the commit').toEqual([]);
-});
-
-afterAll(() => {
-  if (isRewriting) writeFileSync(PAGE, page.replace(/(^\|.*\n)+/m, `${formatTable(header, rows)}\n`));
+testFigures('ordinary use costs no more than the table says', {
+  page: new URL('README.md', import.meta.url),
+  columns: {
+    failed: { findLimit: (committed) => committed },
+    'median ms': COST,
+    'longest ms': COST,
+    requests: COST,
+    'peer messages': COST,
+    syncs: COST,
+    workers: { findLimit: (committed) => 0.9 * committed, isMoreBetter: true },
+  },
+  situations: Object.entries(WORK_BY_PLACE).flatMap(([place, works]) =>
+    works.map((work) => [`${place}: ${work}`, { place, work }]),
+  ),
+  async measure({ place, work }) {
+    const figures = Object.entries(await measure(PLACES[place], work));
+    return Object.fromEntries(figures.map(([column, figure]) => [column, figure && Number(figure.toPrecision(3))]));
+  },
 });

@@ -1,0 +1,97 @@
+import { createTimeColumn, testFigures } from '@polder/test-support/committed-figures';
+import { createEqualDistances, measure, RACK } from './measure.ts';
+
+const THREE = { ...RACK, roundTripsMs: createEqualDistances(1), clientMs: 1 };
+const ONE = { ...THREE, memberCount: 1 };
+const DISTANT = { ...ONE, clientMs: 280 };
+const WIDE = { ...ONE, bytesPerSecond: 12_500_000 };
+const NARROW = { ...ONE, bytesPerSecond: 1_250_000 };
+const NARROW_THREE = { ...NARROW, memberCount: 3 };
+const AT_LEADER = { ...NARROW_THREE, clientMachine: 1 };
+const AT_FOLLOWER = { ...NARROW_THREE, clientMachine: 2, contact: 2 };
+
+const puts = (calls, bytes, more) => ({ calls, bytes, ...more });
+const reads = (calls, bytes, more) => ({ calls, bytes, isRead: true, ...more });
+
+/** Each has a place and a load. */
+const SITUATIONS = {
+  'all: 3,000 small puts': [ONE, puts(3_000, 10)],
+  'all: 3,000 small puts, distant, 1 s': [DISTANT, puts(3_000, 10, { timeout: '1s' })],
+  'all: 500 puts of 100 kB, wide': [WIDE, puts(500, 100_000)],
+  'all: 115 puts of 500 kB, wide (96 % of the time)': [WIDE, puts(115, 500_000)],
+  'all: 160 puts of 500 kB, wide (too many)': [WIDE, puts(160, 500_000)],
+  'all: 280 puts of 100 kB, wide, beside impatient puts': [WIDE, puts(280, 100_000, { impatientTimeout: '100ms' })],
+  'all: 20 puts of 500 kB, wide, 1 s': [WIDE, puts(20, 500_000, { timeout: '1s' })],
+  'all: 40 puts of 30 kB, distant, 2 s': [DISTANT, puts(40, 30_000, { timeout: '2s' })],
+  'all: 100 puts of 50 kB, narrow': [NARROW, puts(100, 50_000)],
+  'all: 300 puts of 50 kB, narrow (too many)': [NARROW, puts(300, 50_000)],
+  'all: 300 puts of 50 kB, narrow, 15 s': [NARROW, puts(300, 50_000, { timeout: '15s' })],
+  'all: 90 puts of 50 kB at the leader, narrow': [AT_LEADER, puts(90, 50_000)],
+  'all: 70 puts of 50 kB at a follower, narrow': [AT_FOLLOWER, puts(70, 50_000)],
+  'all: 300 puts of 50 kB at the leader, narrow, 20 s': [
+    AT_LEADER,
+    puts(300, 50_000, { timeout: '20s', isEmbedded: true }),
+  ],
+  'all: 300 puts of 50 kB at a follower, narrow, 20 s': [AT_FOLLOWER, puts(300, 50_000, { timeout: '20s' })],
+  'all: 200 puts of 1 kB, distant members, 1 s': [
+    { ...THREE, clientMachine: 2, roundTripsMs: createEqualDistances(70) },
+    puts(200, 1_000, { timeout: '1s', isEmbedded: true }),
+  ],
+  'all: 200 puts of 10 kB, slow disks': [{ ...THREE, syncMs: 100 }, puts(200, 10_000)],
+  'all: 5,000 small reads, distant, 1 s': [DISTANT, reads(5_000, 10, { timeout: '1s' })],
+  'all: 100 reads of 50 kB, narrow': [NARROW, reads(100, 50_000)],
+  'bounded: 64 callers, puts of 50 kB at the leader, narrow': [
+    AT_LEADER,
+    puts(200, 50_000, { callers: 64, isEmbedded: true }),
+  ],
+  'bounded: 80 callers, puts of 50 kB at a follower, narrow': [AT_FOLLOWER, puts(240, 50_000, { callers: 80 })],
+  'bounded: 100 callers, puts of 50 kB, narrow': [NARROW, puts(300, 50_000, { callers: 100 })],
+  'bounded: 16 callers, puts of 50 kB at the leader, narrow, 1 s': [
+    AT_LEADER,
+    puts(100, 50_000, { callers: 16, timeout: '1s' }),
+  ],
+  'bounded: 16 callers, puts of 10 kB, distant, 500 ms': [
+    DISTANT,
+    puts(128, 10_000, { callers: 16, timeout: '500ms' }),
+  ],
+  'bounded: 64 callers, reads of 50 kB, narrow': [NARROW, reads(200, 50_000, { callers: 64 })],
+  'outage: 2,500 small reads, cut off for 6 s, 10 s': [
+    ONE,
+    reads(2_500, 10, { timeout: '10s', outage: { machine: 4, ms: 6_000 } }),
+  ],
+  'outage: 2,500 small puts, member paused for 3 s': [
+    ONE,
+    puts(2_500, 10, { outage: { machine: 1, ms: 3_000, isPause: true } }),
+  ],
+  'outage: 200 puts of 10 kB, leader cut off': [
+    { ...THREE, contact: 2 },
+    puts(200, 10_000, { outage: { machine: 1, ms: 4_000 } }),
+  ],
+  'lasting: 40 puts/s of 50 kB, narrow client link': [NARROW, puts(560, 50_000, { perSecond: 40 })],
+  'lasting: 80 puts/s of 50 kB at a follower, narrow, 4 s': [
+    AT_FOLLOWER,
+    puts(800, 50_000, { perSecond: 80, timeout: '4s' }),
+  ],
+  'lasting: 50 puts/s of 50 kB at the leader, narrow': [
+    AT_LEADER,
+    puts(700, 50_000, { perSecond: 50, isEmbedded: true }),
+  ],
+  'lasting: 60 puts/s of 50 kB at three members, narrow': [
+    NARROW_THREE,
+    puts(900, 50_000, { perSecond: 60, contacts: [1, 2, 3] }),
+  ],
+  'lasting: 5,000 small reads/s, very distant, 1.5 s': [
+    { ...ONE, clientMs: 600 },
+    reads(15_000, 10, { perSecond: 5_000, timeout: '1500ms' }),
+  ],
+};
+
+/** A count varies by about its square root when unrelated code draws other random numbers. Zero must stay zero. */
+const COUNT = { findLimit: (committed) => committed + 2 * Math.sqrt(committed) };
+
+testFigures('calls do no worse than the table says', {
+  page: new URL('calls.md', import.meta.url),
+  columns: { failed: COUNT, unknown: COUNT, ms: createTimeColumn(1.2, 50) },
+  situations: Object.entries(SITUATIONS),
+  measure: ([place, load]) => measure(place, load),
+});

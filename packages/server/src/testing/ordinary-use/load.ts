@@ -1,0 +1,61 @@
+/** Makes the calls of one situation of the sweep, and counts those that fail. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { oracle as meter } from '../hunt/current-oracle.ts';
+
+const MACHINES = [1, 2, 3, 4];
+const getNowMs = () => meter.nowUs / 1_000;
+
+async function beginOutage({ machine, ms, isPause }) {
+  const others = MACHINES.filter((other) => other !== machine);
+  const links = others.flatMap((other) => [
+    [machine, other],
+    [other, machine],
+  ]);
+  meter.applyFault(isPause ? { type: 'pause', member: machine } : { type: 'partition', links });
+  void sleep(ms).then(() => meter.applyFault(isPause ? { type: 'resume', member: machine } : { type: 'heal' }));
+  await sleep(20);
+}
+
+/** Makes `calls` calls: all at once, through `callers` loops, or `perSecond`. */
+async function makeCalls({ calls, callers = calls, perSecond }, call) {
+  let next = 0;
+  if (perSecond === undefined) {
+    const loop = async () => {
+      while (next < calls) await call(next++);
+    };
+    return Promise.all(Array.from({ length: callers }, loop));
+  }
+  const startMs = getNowMs();
+  const started = [];
+  for (; next < calls; await sleep(50))
+    while (next < Math.min(calls, ((getNowMs() - startMs) * perSecond) / 1_000)) started.push(call(next++));
+  return Promise.all(started);
+}
+
+/** Their timeout is too short for the load, so they are not counted. */
+async function putImpatiently(store, timeout) {
+  for (let count = 0; count < 20; count++)
+    await Promise.all([sleep(100), store.put('beside', 'v', { timeout }).catch(() => {})]);
+}
+
+export async function runLoad(stores, load) {
+  const { calls, bytes = 10, isRead, timeout, impatientTimeout, outage } = load;
+  const value = new Uint8Array(bytes);
+  for (const store of stores)
+    for (let count = 0; count < 3; count++) await store.put('k', isRead ? value : 'v', { timeout: '20s' });
+  await sleep(3_000);
+  if (outage !== undefined) await beginOutage(outage);
+  const figures = { calls, failed: 0, unknown: 0 };
+  const countFailure = ({ outcome }) => {
+    figures.failed++;
+    if (outcome === 'unknown') figures.unknown++;
+  };
+  const options = timeout === undefined ? {} : { timeout };
+  const startMs = getNowMs();
+  if (impatientTimeout !== undefined) void putImpatiently(stores[0], impatientTimeout);
+  await makeCalls(load, (index) => {
+    const store = stores[index % stores.length];
+    return (isRead ? store.get('k', options) : store.put(`k${index % 20}`, value, options)).catch(countFailure);
+  });
+  return { ...figures, ms: Math.round(getNowMs() - startMs) };
+}
