@@ -136,7 +136,7 @@ export class Coalesce extends Policy<never, 'key'> {
       const byRequest = this.#flights.get(key);
       if (byRequest?.get(distinction) === flight) byRequest.delete(distinction);
       if (byRequest?.size === 0) this.#flights.delete(key);
-      return callers.count < 2 ? () => result : shareOutcome(result, this.runtime.platform);
+      return callers.count < 2 ? () => result : shareOutcome(result, callers.count, this.runtime.platform);
     });
     const flight: Flight = { outcome, outcomeFactory, callers, request: options.request };
     this.#flights.set(key, (this.#flights.get(key) ?? new Map<string, Flight>()).set(distinction, flight));

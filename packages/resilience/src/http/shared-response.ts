@@ -4,6 +4,7 @@
  * an endless body.
  */
 import { asFields } from '../base/fields.ts';
+import { getNodeModule } from '../base/node-modules.ts';
 import { getHeader } from './headers.ts';
 import { getOriginalBody, releaseBody } from './response.ts';
 import { isWebStream, type StreamController } from './watched-body.ts';
@@ -206,10 +207,7 @@ function createStream(model: unknown, reader: ChunkReader, signal: AbortSignal |
 }
 
 function getNodeReadable(): ReadableClass | undefined {
-  const { process } = globalThis as {
-    process?: { getBuiltinModule?(name: string): { readonly Readable: ReadableClass } };
-  };
-  return process?.getBuiltinModule?.('node:stream').Readable;
+  return getNodeModule<{ readonly Readable: ReadableClass }>('node:stream')?.Readable;
 }
 
 export function describeResponse(response: unknown): CreateResponse {
