@@ -330,7 +330,7 @@ test('over HTTP/2, saveFirst holds back the stream of the response until the las
     const end = response.end.bind(response);
     // Like express-session, this begins a write, sends the body, and ends the response after the write.
     response.end = (body) => {
-      store.set('a', create('ann'), () => end());
+      void store.set('a', create('ann'), () => end());
       response.write(body);
     };
     saveFirst(request, response, () => response.end('ann'));
