@@ -1,7 +1,7 @@
 /** The contents of each part's `expected.json`. Archives are never rewritten, so a new field must be optional. */
 import { createHash } from 'node:crypto';
 import { deserialize, serialize } from 'node:v8';
-import type { MemberOptions } from '@polder/server';
+import type { MemberOptions, SessionToken } from '@polder/server';
 import type { SessionData } from 'express-session';
 
 const MAX_RECORDED_CHARS = 4_000;
@@ -14,7 +14,9 @@ export function abbreviate(text: string): string {
 
 /** How to start the members of a store. A data directory opens only under its cluster's and member's names. */
 export interface StoreSetup {
-  readonly options: Pick<MemberOptions, 'consensus' | 'storage' | 'registers'> & { readonly cluster: string };
+  readonly options: Pick<MemberOptions, 'consensus' | 'storage' | 'registers' | 'autoCompactionRetention'> & {
+    readonly cluster: string;
+  };
   /** Member `mN` has the id N. */
   readonly names: readonly string[];
   /** Present if authentication is enabled. */
@@ -38,6 +40,24 @@ export interface ExpectedStore extends StoreSetup {
   /** The alarms that were raised when the members stopped. */
   readonly alarms: readonly string[];
 }
+
+/** The member stopped with a compaction due, which only its file `auto-compaction` tells. */
+export interface ExpectedCompaction extends StoreSetup {
+  /** A revision that is older than the retention, but was still readable. */
+  readonly outdatedRevision: number;
+  /** An earlier revision than the latest, which is within the retention. */
+  readonly retainedRevision: number;
+}
+
+/** The token was saved while its session's operation was pending. That operation was then executed. */
+export interface ExpectedToken<Operation> {
+  readonly token: SessionToken;
+  readonly operation: Operation;
+  /** The revision of a put, or the result of a command. */
+  readonly result: number;
+}
+
+export type ExpectedStoreToken = StoreSetup & ExpectedToken<{ readonly key: string; readonly value: string }>;
 
 export interface ExpectedRegisters extends StoreSetup {
   /** Values in base64. Null stands for a deleted or expired register. */

@@ -1,12 +1,13 @@
 /** Writes each part of a new archive, and returns its `expected.json`. A writer may also save `DIRECTORY.backup`. */
+import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { appendFileSync, existsSync } from 'node:fs';
+import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type AddOptions, connect } from '@polder/client';
 import { RegisterStore } from '@polder/client/express-session';
-import type { Member } from '@polder/server';
+import type { Member, SessionToken } from '@polder/server';
 import { waitFor } from '@polder/test-support/waiting';
 import {
   createCommand,
@@ -17,6 +18,7 @@ import {
   startSqlite,
 } from './embedded-clusters.ts';
 import {
+  type ExpectedCompaction,
   type ExpectedMachine,
   type ExpectedMigrationFolder,
   type ExpectedQueues,
@@ -24,6 +26,8 @@ import {
   type ExpectedSessions,
   type ExpectedSqlite,
   type ExpectedStore,
+  type ExpectedStoreToken,
+  type ExpectedToken,
   encodeState,
   type StoreSetup,
 } from './expected.ts';
@@ -147,6 +151,56 @@ async function writeSuspectLog(directory: string): Promise<ExpectedStore> {
   return expected;
 }
 
+/** Writes once per check of the schedule, until the oldest revision of its window is ahead of the first compaction. */
+async function writeCompactionProgress(directory: string): Promise<ExpectedCompaction> {
+  const setup = { options: { cluster: 'compaction', autoCompactionRetention: '30s' }, names: ONE };
+  const file = join(directory, 'm1/auto-compaction');
+  const readWindow = (): number[] => JSON.parse(readFileSync(file, 'utf8').split('\n')[1] ?? '').revisions;
+  await using members = await startStore(directory, setup);
+  const [member] = members;
+  const call = await connectToEtcdApi(member);
+  await waitFor('the progress', () => existsSync(file));
+  for (;;) {
+    const { revision } = await member.put('key', 'value', PATIENT);
+    const [oldest = 0] = readWindow();
+    if (oldest > 3) {
+      const outdatedRevision = oldest - 1;
+      // This throws if the release has compacted the revision itself.
+      await call('kv/range', { key: btoa('key'), revision: outdatedRevision });
+      return { ...setup, outdatedRevision, retainedRevision: revision - 1 };
+    }
+    await waitFor('the next check', () => readWindow().includes(revision));
+  }
+}
+
+/** Returns the token of a session that has just been given an operation, before any I/O can complete it. */
+async function readPendingToken(session: { readonly token: SessionToken }): Promise<SessionToken> {
+  await new Promise((resolve) => process.nextTick(resolve));
+  assert(session.token.pending !== undefined, 'The operation is not pending.');
+  return session.token;
+}
+
+async function writeStoreToken(directory: string): Promise<ExpectedStoreToken> {
+  const setup = { options: { cluster: 'token' }, names: ONE };
+  await using members = await startStore(directory, setup);
+  const session = await members[0].session();
+  await session.put('order', 'placed', PATIENT);
+  const operation = { key: 'order', value: 'paid' };
+  const putting = session.put(operation.key, operation.value, PATIENT);
+  const token = await readPendingToken(session);
+  return { ...setup, token, operation, result: (await putting).revision };
+}
+
+async function writeLedgerToken(directory: string): Promise<ExpectedToken<unknown>> {
+  await using members = await startMachine('ledger', directory);
+  const session = await members[0].session();
+  await session.propose(createCommand('ledger', 1), PATIENT);
+  const operation = createCommand('ledger', 2);
+  const proposing = session.propose(operation, PATIENT);
+  const token = await readPendingToken(session);
+  return { token, operation, result: (await proposing) as number };
+}
+
 /** Leaves the member and a worker running, so that the worker dies in the middle of a job. */
 async function writeQueues(directory: string): Promise<ExpectedQueues> {
   const setup = { options: { cluster: 'queues' }, names: ONE };
@@ -239,11 +293,14 @@ export const PART_WRITERS: Readonly<Record<string, (directory: string) => Promis
   memory: (directory) => writeStore(directory, { options: { cluster: 'memory', storage: 'memory' }, names: ONE }),
   'large-values': (directory) => writeStore(directory, { options: { cluster: 'large' }, names: ONE }, 2_000),
   'suspect-log': writeSuspectLog,
+  'auto-compaction': writeCompactionProgress,
+  'store-token': writeStoreToken,
   registers: (directory) =>
     writeRegisters(directory, { options: { cluster: 'registers', registers: REGISTERS }, names: THREE }, true),
   sessions: writeSessions,
   queues: writeQueues,
   ledger: (directory) => writeMachine(directory, 'ledger'),
+  'ledger-token': writeLedgerToken,
   journal: (directory) => writeMachine(directory, 'journal'),
   'journal-killed': (directory) => writeMachine(directory, 'journal', true),
   inventory: (directory) => writeMachine(directory, 'inventory'),

@@ -1,7 +1,7 @@
 import type { Member } from '@polder/server';
 import { casesOf, readExpected, unpackPart } from '@polder/test-support/release-archives';
 import { expect, test } from 'vitest';
-import type { ExpectedStore, StoreContents } from './expected.ts';
+import type { ExpectedCompaction, ExpectedStore, StoreContents } from './expected.ts';
 import { PATIENT } from './members.ts';
 import { connectToEtcdApi, readStore, restoreStore, startStore } from './store-cluster.ts';
 
@@ -65,5 +65,19 @@ test.each(casesOf('suspect-log'))(
     await using members = await startStore(directory, expected);
     await expectContents(members, expected);
     await expect.poll(() => fetchStatus(members[0])).toMatchObject({ isLogSuspect: false });
+  },
+);
+
+test.each(casesOf('auto-compaction'))(
+  'automatic compaction continues from the progress that $commit stored',
+  async ({ commit, part }) => {
+    const expected = readExpected<ExpectedCompaction>(commit, part);
+    await using members = await startStore(unpackPart(commit, part), expected);
+    const call = await connectToEtcdApi(members[0]);
+    const isCompacted = async (revision: number) =>
+      (await readStore(call, [`${revision}`])).history[revision] === 'compacted';
+    // A schedule that had started afresh would first wait for the whole retention of 30 s.
+    await expect.poll(() => isCompacted(expected.outdatedRevision), { timeout: 20_000 }).toBe(true);
+    expect(await isCompacted(expected.retainedRevision)).toBe(false);
   },
 );

@@ -23,6 +23,7 @@ export const RELEASES = [
   { version: '0.4.0', commit: 'e7477640' },
   { version: '0.5.0', commit: '636bc6af' },
   { version: '0.6.0', commit: '73feaaea' },
+  { version: '0.7.0', commit: '4b0ff7fd' },
 ] as const;
 
 export type Release = (typeof RELEASES)[number];
