@@ -5,12 +5,14 @@ const THREE = { ...RACK, roundTripsMs: createEqualDistances(1), clientMs: 1 };
 const ONE = { ...THREE, memberCount: 1 };
 const DISTANT = { ...ONE, clientMs: 280 };
 const WIDE = { ...ONE, bytesPerSecond: 12_500_000 };
+const DISTANT_WIDE = { ...WIDE, clientMs: 280 };
 const NARROW = { ...ONE, bytesPerSecond: 1_250_000 };
 const NARROW_THREE = { ...NARROW, memberCount: 3 };
 const AT_LEADER = { ...NARROW_THREE, clientMachine: 1 };
 const AT_FOLLOWER = { ...NARROW_THREE, clientMachine: 2, contact: 2 };
 
 const puts = (calls, bytes, more) => ({ calls, bytes, ...more });
+const patientPuts = (calls, bytes, more) => puts(calls, bytes, { timeout: '60s', besideSeconds: 10, ...more });
 const reads = (calls, bytes, more) => ({ calls, bytes, isRead: true, ...more });
 
 /** Each has a place and a load. */
@@ -84,6 +86,37 @@ const SITUATIONS = {
     { ...ONE, clientMs: 600 },
     reads(15_000, 10, { perSecond: 5_000, timeout: '1500ms' }),
   ],
+  'first: 40 puts of 100 kB, distant, wide': [DISTANT_WIDE, puts(40, 100_000, { isFirst: true })],
+  'first: 12 puts of 100 kB, distant, wide, 2 s': [DISTANT_WIDE, puts(12, 100_000, { isFirst: true, timeout: '2s' })],
+  'first: 150 puts of 100 kB, 70 ms away, wide': [{ ...WIDE, clientMs: 70 }, puts(150, 100_000, { isFirst: true })],
+  'first: 25 puts of 100 kB, 70 ms away, wide, 1 s': [
+    { ...WIDE, clientMs: 70 },
+    puts(25, 100_000, { isFirst: true, timeout: '1s' }),
+  ],
+  'first: 300 puts of 50 kB, narrow (too many)': [NARROW, puts(300, 50_000, { isFirst: true })],
+  'outage: 20 puts/s of 100 kB, member paused for 6 s': [
+    { ...THREE, contact: 2 },
+    puts(120, 100_000, { perSecond: 20, outage: { machine: 2, ms: 6_000, isPause: true } }),
+  ],
+  'import: 300 puts of 50 kB, embedded in the leader, narrow, 60 s': [
+    AT_LEADER,
+    patientPuts(300, 50_000, { isEmbedded: true }),
+  ],
+  'import: 300 puts of 50 kB, embedded in a follower, narrow, 60 s': [
+    AT_FOLLOWER,
+    patientPuts(300, 50_000, { isEmbedded: true }),
+  ],
+  'import: 300 puts of 50 kB at the leader, narrow, 60 s': [AT_LEADER, patientPuts(300, 50_000)],
+  'import: 150 puts of 50 kB at a follower, narrow, 60 s': [AT_FOLLOWER, patientPuts(150, 50_000)],
+  'import: 150 puts of 50 kB, narrow client link, 60 s': [NARROW, patientPuts(150, 50_000)],
+  'import: 2,000 puts of 200 bytes at the leader, 0.4 Mbit/s, 60 s': [
+    { ...AT_LEADER, bytesPerSecond: 50_000 },
+    patientPuts(2_000, 200),
+  ],
+  'import: 200 callers, puts of 50 kB, embedded in the leader, narrow, 60 s': [
+    AT_LEADER,
+    patientPuts(400, 50_000, { callers: 200, isEmbedded: true }),
+  ],
 };
 
 /** A count varies by about its square root when unrelated code draws other random numbers. Zero must stay zero. */
@@ -91,7 +124,7 @@ const COUNT = { findLimit: (committed) => committed + 2 * Math.sqrt(committed) }
 
 testFigures('calls do no worse than the table says', {
   page: new URL('calls.md', import.meta.url),
-  columns: { failed: COUNT, unknown: COUNT, ms: createTimeColumn(1.2, 50) },
+  columns: { failed: COUNT, unknown: COUNT, 'failed beside': COUNT, ms: createTimeColumn(1.2, 50) },
   situations: Object.entries(SITUATIONS),
   measure: ([place, load]) => measure(place, load),
 });

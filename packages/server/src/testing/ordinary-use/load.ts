@@ -38,10 +38,29 @@ async function putImpatiently(store, timeout) {
     await Promise.all([sleep(100), store.put('beside', 'v', { timeout }).catch(() => {})]);
 }
 
+/** Makes a small put four times a second and takes a lock each second, with default timeouts. Returns how many fail. */
+async function countFailuresBeside(store, seconds) {
+  const takeLock = async (index) => (await store.lock(`lock/${index}`)).release();
+  const results = [];
+  for (let index = 0; index < 4 * seconds; index++) {
+    await sleep(250);
+    const calls = [store.put('beside', 'v'), ...(index % 4 === 0 ? [takeLock(index)] : [])];
+    results.push(
+      ...calls.map((call) =>
+        call.then(
+          () => 0,
+          () => 1,
+        ),
+      ),
+    );
+  }
+  return (await Promise.all(results)).reduce((sum, count) => sum + count);
+}
+
 export async function runLoad(stores, load) {
-  const { calls, bytes = 10, isRead, timeout, impatientTimeout, outage } = load;
+  const { calls, bytes = 10, isRead, timeout, impatientTimeout, besideSeconds, outage, isFirst } = load;
   const value = new Uint8Array(bytes);
-  for (const store of stores)
+  for (const store of isFirst ? [] : stores)
     for (let count = 0; count < 3; count++) await store.put('k', isRead ? value : 'v', { timeout: '20s' });
   await sleep(3_000);
   if (outage !== undefined) await beginOutage(outage);
@@ -53,9 +72,10 @@ export async function runLoad(stores, load) {
   const options = timeout === undefined ? {} : { timeout };
   const startMs = getNowMs();
   if (impatientTimeout !== undefined) void putImpatiently(stores[0], impatientTimeout);
+  const beside = besideSeconds && countFailuresBeside(stores[0], besideSeconds);
   await makeCalls(load, (index) => {
     const store = stores[index % stores.length];
     return (isRead ? store.get('k', options) : store.put(`k${index % 20}`, value, options)).catch(countFailure);
   });
-  return { ...figures, ms: Math.round(getNowMs() - startMs) };
+  return { ...figures, ms: Math.round(getNowMs() - startMs), 'failed beside': await beside };
 }
