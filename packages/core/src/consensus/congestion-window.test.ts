@@ -12,9 +12,10 @@ function play(transcript: string): string {
     const sentAtUs = context.nowUs;
     const flightBytes = KIB * Number(/(\d+) KiB/.exec(text)?.[1]);
     const delayUs = 1_000 * Number(/(\d+) ms/.exec(text)?.[1] ?? 0);
+    const unloadedUs = 1_000 * Number(/needs (\d+)/.exec(text)?.[1] ?? 0);
     context.nowUs += delayUs;
     if (event === 'deliver')
-      window.onAcknowledged({ sentAtUs, bytes: KIB, flightBytes, otherBytes: flightBytes - KIB });
+      window.onAcknowledged({ sentAtUs, bytes: KIB, flightBytes, otherBytes: flightBytes - KIB }, unloadedUs);
     if (event === 'sync') context.syncUs = delayUs;
     if (event === 'timeout') window.onTimeout();
     if (event === 'alone' || event === 'joined') window.setHasLink(event === 'joined');
@@ -45,6 +46,10 @@ test.each(
       deliver 1 KiB in 800 ms      -> 78
       deliver 100 KiB in 800 ms    -> 250
       deliver 250 KiB in 800 ms    -> 625`,
+    'does not take the slow disk of a follower for a queue': `
+      deliver 100 KiB in 800 ms                         -> 62
+      deliver 100 KiB in 800 ms, whose disk needs 800   -> 250
+      deliver 250 KiB in 4000 ms, whose disk needs 800  -> 125`,
     'opens only a little because of a slow sync': `
       sync for 900 ms              -> 87`,
     'of a single member starts open, and still bounds its work': `

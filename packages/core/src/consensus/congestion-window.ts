@@ -61,11 +61,16 @@ export class CongestionWindow extends SerializableState {
   }
 
   get targetDelayUs(): number {
+    return this.#getTargetDelayUs(this.#unloadedDelayUs);
+  }
+
+  get baseDelayUs(): number {
+    return this.#baseDelayUs;
+  }
+
+  #getTargetDelayUs(unloadedDelayUs: number): number {
     const { timing } = this.#context;
-    const delayUs = Math.max(
-      BASE_DELAY_FACTOR * this.#unloadedDelayUs,
-      this.#getQueueFraction() * timing.electionTimeoutUs,
-    );
+    const delayUs = Math.max(BASE_DELAY_FACTOR * unloadedDelayUs, this.#getQueueFraction() * timing.electionTimeoutUs);
     return Math.floor(Math.min(delayUs, MAX_DELAY_FRACTION * timing.proposalTimeoutUs));
   }
 
@@ -106,13 +111,14 @@ export class CongestionWindow extends SerializableState {
     return this.#hasLink ? Math.min(this.#bytes, IDLE_WINDOW_BYTES) : this.#bytes;
   }
 
-  onAcknowledged({ sentAtUs, bytes, flightBytes, otherBytes }: DelaySample): void {
+  /** `unloadedDelayUs` is what a later stage is known to need without a queue, such as the follower that completed a commit. */
+  onAcknowledged({ sentAtUs, bytes, flightBytes, otherBytes }: DelaySample, unloadedDelayUs = 0): void {
     const { nowUs } = this.#context;
     const delayUs = nowUs - sentAtUs;
     if (otherBytes + bytes <= NEGLIGIBLE_BYTES) return this.#onProbe(sentAtUs);
     if (otherBytes < MIN_WINDOW_BYTES || delayUs < this.#baseDelayUs) this.#baseDelayUs = delayUs;
 
-    const { targetDelayUs } = this;
+    const targetDelayUs = this.#getTargetDelayUs(Math.max(this.#unloadedDelayUs, unloadedDelayUs));
     const isLate = delayUs > targetDelayUs;
     const deliveredBytes = (flightBytes * targetDelayUs) / Math.max(delayUs, 1);
     const provenBytes = clamp(Math.min(deliveredBytes, MAX_GROWTH * flightBytes), this.#maxBytes);

@@ -13,6 +13,8 @@ export class ReplicaContext<Message> extends SerializableState {
   boot = 0;
   /** The highest index that this member knows to be committed. */
   commitIndex = 0;
+  /** What the peer that has last acknowledged entries needs for that without a queue. */
+  ackBaseDelayUs = 0;
   #lastWriteSeq: WriteSequenceNumber = 0;
   /** When the current write to the log began, or null if all records are durable. */
   #syncStartUs: number | null = null;
@@ -88,6 +90,7 @@ export class ReplicaContext<Message> extends SerializableState {
     this.#nowUs = field(varint, this.#nowUs);
     this.boot = field(varint, this.boot);
     this.commitIndex = field(varint, this.commitIndex);
+    this.ackBaseDelayUs = field(varint, this.ackBaseDelayUs);
     this.#lastWriteSeq = field(varint, this.#lastWriteSeq);
     this.#syncStartUs = field(varintOr(null), this.#syncStartUs);
     this.#lastSyncUs = field(varint, this.#lastSyncUs);

@@ -7,9 +7,8 @@
  */
 
 import { type FieldSerializer, SerializableState, varint, varintOr } from './codecs.ts';
-import type { WindowContext } from './congestion-window.ts';
 import { RetransmissionTimer } from './retransmission-timer.ts';
-import { SendWindow } from './window.ts';
+import { SendWindow, type SendWindowContext } from './window.ts';
 
 export interface SnapshotTransferOptions {
   /** Maximum size of the data in one message. */
@@ -54,7 +53,7 @@ export class SnapshotTransfer extends SerializableState {
   readonly #window: SendWindow;
   readonly timer: RetransmissionTimer;
 
-  constructor(options: SnapshotTransferOptions, context: WindowContext) {
+  constructor(options: SnapshotTransferOptions, context: SendWindowContext) {
     super();
     this.#options = options;
     this.#window = new SendWindow(context);

@@ -1,11 +1,14 @@
 import { type FieldSerializer, list, record, SerializableState, varint } from './codecs.ts';
 import { CongestionWindow, type WindowContext } from './congestion-window.ts';
 import type { Entry } from './replica.ts';
+import type { ReplicaContext } from './replica-context.ts';
 
 const MAX_IN_FLIGHT_MESSAGES = 64;
 const MAX_IN_FLIGHT_BYTES = 4 * 1024 * 1024;
 /** A read at a follower waits behind the queue twice. */
 const QUEUE_FRACTION = 1 / 2;
+
+export type SendWindowContext = WindowContext & Pick<ReplicaContext<never>, 'ackBaseDelayUs'>;
 
 interface InFlightMessage {
   readonly lastIndex: number;
@@ -31,10 +34,10 @@ export class SendWindow extends SerializableState {
   #bytes = 0;
   /** The messages in flight at the last rewind. An acknowledgement may be for them instead of their copies. */
   #rewound: InFlightMessage[] = [];
-  readonly #context: WindowContext;
+  readonly #context: SendWindowContext;
   readonly congestion: CongestionWindow;
 
-  constructor(context: WindowContext) {
+  constructor(context: SendWindowContext) {
     super();
     this.#context = context;
     this.congestion = new CongestionWindow(context, MAX_IN_FLIGHT_BYTES, () => QUEUE_FRACTION);
@@ -68,6 +71,7 @@ export class SendWindow extends SerializableState {
       this.#inFlight.shift();
       this.#bytes -= bytes;
       this.congestion.onAcknowledged({ sentAtUs, bytes, flightBytes: aheadBytes + bytes, otherBytes: aheadBytes });
+      this.#context.ackBaseDelayUs = this.congestion.baseDelayUs;
     }
   }
 

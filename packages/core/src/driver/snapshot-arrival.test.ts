@@ -20,7 +20,7 @@ class Link {
   static #newTransfer(): SnapshotTransfer {
     const transfer = new SnapshotTransfer(
       { chunkBytes: 1, windowChunks: WINDOW, heldBytes: 0 },
-      { nowUs: 0, syncUs: 0, timing: DEFAULT_TIMING },
+      { nowUs: 0, syncUs: 0, ackBaseDelayUs: 0, timing: DEFAULT_TIMING },
     );
     transfer.onRead(9, CHUNKS, 0, 0);
     return transfer;

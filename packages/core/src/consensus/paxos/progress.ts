@@ -1,7 +1,7 @@
 import { bool, type FieldSerializer, SerializableState, varint } from '../codecs.ts';
-import { NEGLIGIBLE_BYTES, type WindowContext } from '../congestion-window.ts';
+import { NEGLIGIBLE_BYTES } from '../congestion-window.ts';
 import { RetransmissionTimer } from '../retransmission-timer.ts';
-import { SendWindow } from '../window.ts';
+import { SendWindow, type SendWindowContext } from '../window.ts';
 
 /** The leader's state for one peer. */
 export class Progress extends SerializableState {
@@ -26,7 +26,7 @@ export class Progress extends SerializableState {
   /** Restarts when the peer makes progress, and when sending begins. */
   readonly retransmitTimer = new RetransmissionTimer(0);
 
-  constructor(context: WindowContext, peer: number, assumedIndex: number) {
+  constructor(context: SendWindowContext, peer: number, assumedIndex: number) {
     super();
     this.#window = new SendWindow(context);
     this.peer = peer;

@@ -1,7 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { bool, type FieldSerializer, oneOf, SerializableState, varint } from '../codecs.ts';
-import type { WindowContext } from '../congestion-window.ts';
-import { SendWindow } from '../window.ts';
+import { SendWindow, type SendWindowContext } from '../window.ts';
 
 const STALL_HEARTBEATS = 10;
 const STATES = ['probe', 'replicate', 'snapshot'] as const;
@@ -38,7 +37,7 @@ export class Progress extends SerializableState {
   minTrustedRound = 0;
   readonly #window: SendWindow;
 
-  constructor(context: WindowContext, peer: number, nextIndex: number) {
+  constructor(context: SendWindowContext, peer: number, nextIndex: number) {
     super();
     this.#window = new SendWindow(context);
     this.peer = peer;
