@@ -1,6 +1,7 @@
-/** Decides which calls wait for their turn. Renewals, revocations, the Lock service, watches and probes never do. */
+/** Finds the line in which a call waits for its turn. */
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import type { CallScheduler, CallSchedulers } from '../host/call-scheduler.ts';
+import { getMethodTraits } from '../host/methods.ts';
 
 /** Takes the request as protobuf or as JSON. Returns undefined for a call that starts at once. */
 export type FindScheduler = (path: string, message: Uint8Array | string) => CallScheduler | undefined;
@@ -13,22 +14,13 @@ const RANGE_TAG = 0x0a;
 const NON_RANGE_FIELD = /"request(?:_put|Put|_delete_range|DeleteRange|_txn|Txn)"/;
 
 export function findScheduler(
-  { read, write }: CallSchedulers,
+  schedulers: CallSchedulers,
   path: string,
   message: Uint8Array | string,
 ): CallScheduler | undefined {
-  switch (path) {
-    case '/etcdserverpb.KV/Range':
-      return read;
-    case '/etcdserverpb.KV/Txn':
-      return hasOnlyRanges(message) ? read : write;
-    case '/etcdserverpb.KV/Put':
-    case '/etcdserverpb.KV/DeleteRange':
-    case '/etcdserverpb.Lease/LeaseGrant':
-      return write;
-    default:
-      return undefined;
-  }
+  const { lane } = getMethodTraits(path);
+  if (lane === 'by content') return hasOnlyRanges(message) ? schedulers.read : schedulers.write;
+  return lane && schedulers[lane];
 }
 
 /** Does not decode the transaction, because it may yet be rejected. */

@@ -1,12 +1,9 @@
+import { getMethodTraits } from '../../host/methods.ts';
+
 /** Maximum unread response bytes per connection. */
 const MAX_UNREAD_BYTES = 64 * 1024 * 1024;
 /** Assumed size of a KV response until a real one has been measured. */
 const INITIAL_ESTIMATE_BYTES = 256 * 1024;
-/**
- * `INITIAL_ESTIMATE_BYTES` applies only to KV calls, which never wait for each other. A lock call may wait for a later
- * call from the same client, so reserving capacity for the lock call could deadlock.
- */
-const KV_PATH_PREFIX = '/etcdserverpb.KV/';
 
 /** One unary call. */
 export interface BacklogEntry {
@@ -78,7 +75,7 @@ export class Backlog {
   }
 
   #start(entry: BacklogEntry): void {
-    const estimate = entry.path.startsWith(KV_PATH_PREFIX) ? INITIAL_ESTIMATE_BYTES : 0;
+    const estimate = getMethodTraits(entry.path).reservesResponse === true ? INITIAL_ESTIMATE_BYTES : 0;
     this.#setBytes(entry, this.#recentResponseBytes.get(entry.path) ?? estimate);
     entry.start();
   }

@@ -8,15 +8,13 @@
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { isCorruptStore } from '@polder/core/kv';
 import { clampTimerMs } from '../../base/clock.ts';
+import { getMethodTraits } from '../../host/methods.ts';
 
 /**
  * Matches etcd's services. Polder's service for registers is excluded, because its clients read the outcome from the
  * status details.
  */
 const ETCD_SERVICES = /^\/(etcdserverpb|v3lockpb|v3electionpb)\./;
-/** Matches reads and streams. Any other method counts as a write, so that new methods are safe by default. */
-const SAFE_TO_RETRY =
-  /\/(Range|RangeStream|Watch|LeaseKeepAlive|LeaseTimeToLive|LeaseLeases|MemberList|Status|Hash|HashKV|Snapshot|AuthStatus|UserGet|UserList|RoleGet|RoleList|Leader|Observe)$/;
 
 /**
  * Added to a write's server-side timeout, so that the client's timer fires first and its caller sees the usual deadline
@@ -40,15 +38,8 @@ export const STORE_DAMAGED = new GrpcError(
   "etcdserver: this member's store is damaged; use another member",
 );
 
-const isWriteByPath = new Map<string, boolean>();
-
-/** `path` must name a method that the server implements. Arbitrary paths would grow the cache without bound. */
 function isEtcdWrite(path: string): boolean {
-  const cached = isWriteByPath.get(path);
-  if (cached !== undefined) return cached;
-  const isWrite = ETCD_SERVICES.test(path) && !SAFE_TO_RETRY.test(path);
-  isWriteByPath.set(path, isWrite);
-  return isWrite;
+  return getMethodTraits(path).isSafeToRetry !== true && ETCD_SERVICES.test(path);
 }
 
 /** Returns the server-side timeout for a call with the given client timeout. */
