@@ -13,7 +13,7 @@ test('reads that exceed a tick wait for the event loop, while writes go on', asy
   for (const kind of ['read', 'write'] as const) {
     // Each call uses up the time of a tick.
     const start = () => void (started[kind]++, (nowMs += 10));
-    const call = { bytes: 1, timeoutMs: Infinity, start, reject() {} };
+    const call = { bytes: 1, timeoutMs: Infinity, state: { hasEnded: false }, start, reject() {} };
     for (let i = 0; i < 5; i++) requests.schedulers[kind].add(requests, call);
   }
   for (let tick = 0; tick < 3; tick++) requests.onTick({} as never);
