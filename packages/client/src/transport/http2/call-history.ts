@@ -11,6 +11,7 @@ const DECAY = 0.98;
 
 /** Slow calls in close succession. */
 export interface SlowSpell {
+  readonly sinceMs: number;
   longestMs: number;
   lastAtMs: number;
   quickCallsSince: number;
@@ -30,7 +31,11 @@ export class CallHistory {
   record(durationMs: number, nowMs: number): void {
     if (durationMs > this.slowMs) {
       const longestMs = Math.max(durationMs, this.spell?.longestMs ?? 0);
-      this.spell = Object.assign(this.spell ?? {}, { longestMs, lastAtMs: nowMs, quickCallsSince: 0 });
+      this.spell = Object.assign(this.spell ?? { sinceMs: nowMs - durationMs }, {
+        longestMs,
+        lastAtMs: nowMs,
+        quickCallsSince: 0,
+      });
       return;
     }
     const { spell } = this;

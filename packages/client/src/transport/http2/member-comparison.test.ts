@@ -76,3 +76,15 @@ it.each([
 ])('a client that is used to slow calls moves if %s', async (_, after, minutes) => {
   expect(await run({ a: 62, b: 124, c: 300 }, { after, minutes })).toMatchObject({ movedTo: 'b' });
 });
+
+it('a client sends no read during a rush of under three seconds', async () => {
+  expect(await run({ a: 300, b: 2, c: 2 }, { minutes: 0.04 })).toMatchObject({ dials: 0, reads: 0 });
+});
+
+it('a client leaves a member that was slow from its start within 15 s', async () => {
+  expect(await run({ a: 300, b: 2, c: 2 }, { gapMs: 1_000, minutes: 0.25 })).toMatchObject({ movedTo: 'b' });
+});
+
+it('a client sends few reads while no member looks quicker', async () => {
+  expect((await run({ a: 62, b: 124, c: 124 }, { minutes: 0.5 })).reads).toBeLessThan(60);
+});

@@ -8,8 +8,12 @@ import { RECHECK_MS, SLOW_CALL_MS, SLOW_FACTOR, type SlowSpell } from './call-hi
 import type { Endpoint, Endpoints } from './endpoints.ts';
 import type { MemberConnection } from './member-connection.ts';
 
+/** A shorter spell is a rush, which reads would only add to. */
+const MIN_SPELL_MS = 3_000;
 /** The mean of the shortest time between two rounds of reads. */
 const ROUND_MS = 250;
+/** The same, while no other member looks quicker. Those rounds only wait for a slow leader to hand over. */
+const WAITING_ROUND_MS = 1_500;
 /** The other members are dialed only after this many slow reads in a row. */
 const SUSPICIOUS_READS = 2;
 const READ_TIMEOUT_MS = 5_000;
@@ -78,12 +82,19 @@ interface Comparison {
   readonly controller: AbortController;
 }
 
+/** Whether some rival has not been timed yet, or its latest read was far quicker than a recent one of the suspect. */
+function mayHaveWinner({ own, rivals }: Comparison): boolean {
+  const ownMs = own.samplesMs.length === 0 ? Infinity : Math.max(...own.samplesMs);
+  return rivals.some(({ duringCalls }) => SLOW_FACTOR * (duringCalls.samplesMs.at(-1) ?? 0) < ownMs);
+}
+
 export class MemberComparison {
   readonly #options: MemberComparisonOptions;
   /** The latest slow calls, and the reads on their connection. */
   #suspect: { spell: SlowSpell; timer: ReadTimer } | null = null;
   #running: Comparison | null = null;
-  #nextRoundAtMs = 0;
+  /** The latest round of reads, and the random factor for the time until the next. */
+  #round = { atMs: -Infinity, jitter: 1 };
   /** After a comparison, reads may take `toleratedMs` for a while without causing another. */
   #pause = { toleratedMs: 0, untilMs: -Infinity, lengthMs: 0 };
 
@@ -96,8 +107,10 @@ export class MemberComparison {
     const { clock } = this.#options;
     const nowMs = clock.monotonicMs();
     const { spell } = connection.history;
-    if (spell === null || nowMs < this.#nextRoundAtMs) return;
-    this.#nextRoundAtMs = nowMs + ROUND_MS * (0.5 + clock.random());
+    if (spell === null || nowMs < spell.sinceMs + MIN_SPELL_MS) return;
+    const isWaiting = this.#running !== null && !mayHaveWinner(this.#running);
+    if (nowMs < this.#round.atMs + this.#round.jitter * (isWaiting ? WAITING_ROUND_MS : ROUND_MS)) return;
+    this.#round = { atMs: nowMs, jitter: 0.5 + clock.random() };
     if (this.#suspect?.spell !== spell) {
       this.#suspect = { spell, timer: new ReadTimer(Promise.resolve(connection), clock) };
       if (this.#running !== null) return this.#running.controller.abort();
@@ -105,16 +118,17 @@ export class MemberComparison {
     const { timer } = this.#suspect;
     if (this.#running === null && this.#isSuspicious(timer))
       this.#begin(connection, timer.samplesMs.slice(-SUSPICIOUS_READS));
-    if (this.#running !== null) void this.#sampleAll(this.#running);
+    if (this.#running !== null) void this.#sampleAll(this.#running, isWaiting);
     else if (timer.getNthLongestMs(1, Infinity) <= SLOW_CALL_MS) connection.history.accept(nowMs);
     else void timer.sample();
   }
 
-  async #sampleAll({ own, rivals, controller: { signal } }: Comparison): Promise<void> {
+  async #sampleAll({ own, rivals, controller: { signal } }: Comparison, isWaiting: boolean): Promise<void> {
     const { clock } = this.#options;
     const sample = (timer: ReadTimer): void => void timer.sample().then(() => this.#judge());
     sample(own);
     for (const { duringCalls } of rivals) sample(duringCalls);
+    if (isWaiting) return;
     await clock.sleep(2 * ROUND_MS * clock.random(), signal, true);
     if (!signal.aborted) for (const { atRandom } of rivals) sample(atRandom);
   }
