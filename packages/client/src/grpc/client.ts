@@ -41,6 +41,8 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** gRPC metadata, such as `traceparent`. */
   readonly metadata?: Readonly<Record<string, string>>;
+  /** @internal Called when the socket has taken the request's first MiB, or the call has failed before that. */
+  readonly onSent?: (() => void) | undefined;
 }
 
 /**
@@ -202,7 +204,7 @@ export class GrpcClient {
   #startCall(
     method: string,
     message: Uint8Array,
-    { timeoutMs, signal, metadata }: CallOptions,
+    { timeoutMs, signal, metadata, onSent }: CallOptions,
     resolve: (response: Uint8Array) => void,
     reject: (error: GrpcError) => void,
   ): void {
@@ -267,7 +269,11 @@ export class GrpcClient {
       const isRefused = stream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
       settle(isRefused ? refusedStreamError() : (connectionError ?? toResponseOrError(status, reader.answer)));
     });
-    stream.end(frameMessage(message));
+    const frame = frameMessage(message);
+    if (frame.length <= STREAM_WINDOW_BYTES) return void stream.end(frame, onSent);
+    // The rest waits a round trip for the server's flow control, during which the link is free for other requests.
+    stream.write(frame.subarray(0, STREAM_WINDOW_BYTES), onSent);
+    stream.end(frame.subarray(STREAM_WINDOW_BYTES));
   }
 }
 

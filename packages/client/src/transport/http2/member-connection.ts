@@ -38,6 +38,8 @@ export interface MemberCallOptions {
   readonly signal?: AbortSignal | undefined;
   /** Metadata to send in addition to the auth token. */
   readonly metadata?: Metadata | undefined;
+  /** Called when the socket has taken the request. */
+  readonly onSent?: (() => void) | undefined;
 }
 
 export interface DialOptions {
@@ -73,6 +75,7 @@ export class MemberConnection {
   addresses: readonly string[] = [];
   /** How long it took to open this connection, with the name lookup and the login. */
   openingMs = 0;
+  readonly reportsSending = true;
   readonly history = new CallHistory();
   readonly #grpc: GrpcClient;
   readonly #options: DialOptions;
@@ -149,7 +152,7 @@ export class MemberConnection {
   async call(
     method: string,
     message: Uint8Array,
-    { timeoutMs, signal, metadata: extraMetadata }: MemberCallOptions,
+    { timeoutMs, signal, metadata: extraMetadata, onSent }: MemberCallOptions,
     isRead: boolean,
   ): Promise<Uint8Array> {
     const login = this.#getAuthMetadata();
@@ -181,6 +184,7 @@ export class MemberConnection {
         timeoutMs,
         signal: attemptController.signal,
         metadata,
+        onSent,
       });
       if (method.startsWith('/etcdserverpb.')) this.#checkResponder(response);
       return response;

@@ -5,6 +5,8 @@ import type { MemberCallOptions } from '../http2/member-connection.ts';
 export interface Connection {
   /** The member's address, if it has one, for tracing. */
   readonly endpoint?: { readonly host: string; readonly port: number };
+  /** Whether `call` calls its option `onSent`. */
+  readonly reportsSending?: boolean;
   /** Sends a unary request. A read (`isRead`) is safe to retry, so it fails fast if the member looks unhealthy. */
   call(method: string, message: Uint8Array, limits: MemberCallOptions, isRead: boolean): Promise<Uint8Array>;
   /** Sends one request and yields the stream of responses. */

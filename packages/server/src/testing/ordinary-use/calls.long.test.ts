@@ -10,6 +10,8 @@ const NARROW = { ...ONE, bytesPerSecond: 1_250_000 };
 const NARROW_THREE = { ...NARROW, memberCount: 3 };
 const AT_LEADER = { ...NARROW_THREE, clientMachine: 1 };
 const AT_FOLLOWER = { ...NARROW_THREE, clientMachine: 2, contact: 2 };
+/** The seed decides when these disks need several operations for one write, and that decides a single run. */
+const SLOW_DISKS = { ...THREE, syncMs: 100, runs: 8 };
 
 const puts = (calls, bytes, more) => ({ calls, bytes, ...more });
 const patientPuts = (calls, bytes, more) => puts(calls, bytes, { timeout: '60s', besideSeconds: 10, ...more });
@@ -39,7 +41,7 @@ const SITUATIONS = {
     { ...THREE, clientMachine: 2, roundTripsMs: createEqualDistances(70) },
     puts(200, 1_000, { timeout: '1s', isEmbedded: true }),
   ],
-  'all: 200 puts of 10 kB, slow disks': [{ ...THREE, syncMs: 100 }, puts(200, 10_000)],
+  'all: 200 puts of 10 kB, slow disks': [SLOW_DISKS, puts(200, 10_000)],
   'all: 5,000 small reads, distant, 1 s': [DISTANT, reads(5_000, 10, { timeout: '1s' })],
   'all: 100 reads of 50 kB, narrow': [NARROW, reads(100, 50_000)],
   'bounded: 64 callers, puts of 50 kB at the leader, narrow': [
@@ -117,6 +119,18 @@ const SITUATIONS = {
     AT_LEADER,
     patientPuts(400, 50_000, { callers: 200, isEmbedded: true }),
   ],
+  'first: 200 puts of 10 kB, slow disks': [SLOW_DISKS, puts(200, 10_000, { isFirst: true })],
+  'all: 200 puts of 10 kB at a follower, slow disks': [{ ...SLOW_DISKS, contact: 2 }, puts(200, 10_000)],
+  'all: 200 puts of 50 kB, one slow disk': [{ ...ONE, syncMs: 100 }, puts(200, 50_000)],
+  'bounded: 128 callers, puts of 50 kB, one slow disk': [{ ...ONE, syncMs: 100 }, puts(800, 50_000, { callers: 128 })],
+  'bounded: 64 callers, puts of 50 kB, slow disks, 20 s': [
+    { ...THREE, syncMs: 100 },
+    puts(300, 50_000, { callers: 64, timeout: '20s' }),
+  ],
+  'bounded: 128 callers, puts of 50 kB, distant members': [
+    { ...THREE, roundTripsMs: createEqualDistances(70) },
+    puts(400, 50_000, { callers: 128 }),
+  ],
 };
 
 /** A count varies by about its square root when unrelated code draws other random numbers. Zero must stay zero. */
@@ -126,5 +140,11 @@ testFigures('calls do no worse than the table says', {
   page: new URL('calls.md', import.meta.url),
   columns: { failed: COUNT, unknown: COUNT, 'failed beside': COUNT, ms: createTimeColumn(1.2, 50) },
   situations: Object.entries(SITUATIONS),
-  measure: ([place, load]) => measure(place, load),
+  async measure([place, load]) {
+    const sums = {};
+    for (let seed = 1; seed <= (place.runs ?? 1); seed++)
+      for (const [column, figure] of Object.entries(await measure(place, load, seed)))
+        sums[column] = figure === undefined ? figure : (sums[column] ?? 0) + figure;
+    return sums;
+  },
 });

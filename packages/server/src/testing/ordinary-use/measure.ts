@@ -83,14 +83,14 @@ const machines = await program(new URL('machine-program.ts', import.meta.url), {
 });
 
 /** `work` is the name of a workload, or the load of a sweep. */
-export async function measure(place, work) {
+export async function measure(place, work, seed = 1) {
   const create = (simulation) => new Meter(simulation, { ...place, work });
   const options = { name: 'ordinary-use', faultPhaseUs: 1, ...WITHOUT_ROUNDS, ...createHardware(place) };
   const scenario = withOracle(machines, create, options).eventually('the work is done', {
     withinUs: seconds(300),
     holds: () => findOracle().figures !== null,
   });
-  const { violation } = await play(scenario, 1);
+  const { violation } = await play(scenario, seed);
   if (violation !== null) throw new Error(JSON.stringify(violation));
   return findOracle().figures;
 }

@@ -1,0 +1,66 @@
+/** A member proposes no more at once. */
+const MAX_BYTES = 8 * 1024 * 1024;
+/** A smaller flight shows how distant a member is, and little of how much it can take. */
+const MIN_BYTES = 512 * 1024;
+/** The share of a call's remaining time within which everything in flight should be answered. */
+const FLIGHT_SHARE = 0.6;
+/** While calls fail by overload, there is no gain in sending one that may be late. So it needs this share of its timeout. */
+const OVERLOAD_SHARE = 0.7;
+/** A longer timeout counts as this one, because a member keeps no proposal for longer, and other calls share the line. */
+const MAX_TIMEOUT_MS = 5_000;
+/** The first calls may meet an outage, so a longer time is never taken for the member's distance. */
+const MAX_DISTANCE_MS = 1_000;
+
+export interface AnsweredCall {
+  /** The time that the call had left when it was sent. */
+  readonly remainingMs: number;
+  readonly tookMs: number;
+  /** What was in flight while the call was, including the call. */
+  readonly flightBytes: number;
+}
+
+/** Learns from a burst's calls how many bytes may be unanswered, and how much time a call needs. */
+export class FlightWindow {
+  bytes = MAX_BYTES;
+  readonly #margin: number;
+  #neededMs = 0;
+  #fastestMs = MAX_DISTANCE_MS;
+
+  /** A waiting call needs `margin` times as long as recent calls have taken. */
+  constructor(margin: number) {
+    this.#margin = margin;
+  }
+
+  /** The time that a waiting call must have left. */
+  getNeededMs(timeoutMs: number): number {
+    return Math.min(this.#neededMs, OVERLOAD_SHARE * timeoutMs, MAX_TIMEOUT_MS);
+  }
+
+  /** Called when nothing is in flight or waiting. */
+  reset(): void {
+    this.bytes = MAX_BYTES;
+    this.#neededMs = 0;
+  }
+
+  /** `flightCalls` calls are in flight, so that many answers replace the time that earlier ones needed. */
+  onAnswered({ remainingMs, tookMs, flightBytes }: AnsweredCall, flightCalls: number): void {
+    this.#fastestMs = Math.min(this.#fastestMs, tookMs);
+    const targetMs = Math.max(FLIGHT_SHARE * Math.min(remainingMs, MAX_TIMEOUT_MS), 2 * this.#fastestMs);
+    if (flightBytes >= MIN_BYTES)
+      this.bytes = Math.min(MAX_BYTES, Math.max(MIN_BYTES, (flightBytes * targetMs) / Math.max(1, tookMs)));
+    // After a late answer the window shrinks, so the next calls take less.
+    const neededMs = this.#margin * Math.min(tookMs, targetMs);
+    this.#neededMs = Math.max(this.#fastestMs, this.#neededMs + (neededMs - this.#neededMs) / flightCalls);
+  }
+
+  /** Called when a call has timed out, or the member has rejected it as one too many. */
+  onOverload(timeoutMs: number): void {
+    this.onRefused(timeoutMs);
+    this.bytes = MIN_BYTES;
+  }
+
+  /** Called when a waiting call was refused. That says nothing about calls with longer timeouts. */
+  onRefused(timeoutMs: number): void {
+    this.#neededMs = Math.max(this.#neededMs, Math.min(timeoutMs, MAX_TIMEOUT_MS));
+  }
+}
