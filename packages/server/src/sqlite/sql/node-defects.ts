@@ -12,6 +12,8 @@ interface NodeDefects {
   readonly dropsBlobs: boolean;
   /** For a statement with RETURNING, `run` reports the changes of the previous statement. */
   readonly miscountsChanges: boolean;
+  /** `undefined` is bound as NULL, instead of being refused. */
+  readonly bindsUndefined: boolean;
 }
 
 /** Has memory behind it, because SQLite binds a null pointer as NULL. */
@@ -24,12 +26,18 @@ export function detectNodeDefects(): NodeDefects {
   const database = openDatabase(':memory:');
   database.exec('create table probe (value)');
   const { text, blob } = database.prepare("select char(0) as text, x'' as blob").get() ?? {};
-  const isDropped = (value: unknown): boolean =>
-    database.prepare('select ? as value').get(value as Uint8Array)?.['value'] === null;
+  const isDropped = (value: unknown): boolean => {
+    try {
+      return database.prepare('select ? as value').get(value as Uint8Array)?.['value'] === null;
+    } catch {
+      return false;
+    }
+  };
   cachedDefects = {
     truncatesText: text === '',
     dropsBlobs: [blob, new ArrayBuffer(1)].some(isDropped),
     miscountsChanges: database.prepare('insert into probe values (1) returning value').run().changes !== 1,
+    bindsUndefined: isDropped(undefined),
   };
   database.close();
   return cachedDefects;

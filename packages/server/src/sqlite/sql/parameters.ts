@@ -1,5 +1,5 @@
 /** Compares a statement's values with its parameters, because `node:sqlite` binds NULL for those that are missing. */
-import { adaptBindings } from './node-defects.ts';
+import { adaptBindings, detectNodeDefects } from './node-defects.ts';
 import { tokenize } from './tokens.ts';
 
 const MAX_CACHED_STATEMENTS = 1_000;
@@ -33,13 +33,23 @@ export function toBindings(text: string, values: readonly unknown[]): [] {
     return [NO_NAMED_VALUES, ...bindings] as unknown as [];
   const isGiven = (name: string): boolean =>
     hasNames && (Object.hasOwn(named, name.slice(1)) || Object.hasOwn(named, name));
-  const missing = isShort ? `number ${positionalCount + 1}` : names.find((name) => !isGiven(name));
+  const missing = isShort
+    ? `number ${positionalCount + 1}`
+    : (names.find((name) => !isGiven(name)) ?? findUndefined(bindings, named));
   if (missing !== undefined && !warnedTexts.has(text) && warnedTexts.size < MAX_WARNINGS) {
     warnedTexts.add(text);
     const message = `The parameter ${missing} has no value, and is NULL. Pass null if you mean that. The statement: ${text}`;
     process.emitWarning(message, { code: 'MissingParameter' });
   }
   return bindings as [];
+}
+
+/** Returns the parameter whose value is `undefined`, unless Node refuses that itself. */
+function findUndefined(bindings: readonly unknown[], named: object | null): string | undefined {
+  if (!detectNodeDefects().bindsUndefined) return undefined;
+  const index = bindings.indexOf(undefined);
+  if (index >= 0) return `number ${named === null ? index + 1 : index}`;
+  return Object.entries(named ?? {}).find(([, value]) => value === undefined)?.[0];
 }
 
 function findParameters(text: string): Parameters {
