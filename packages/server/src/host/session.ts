@@ -10,6 +10,7 @@ import { withTimeoutMs } from '../base/duration.ts';
 import { abortError, OperationError, timeoutError } from '../base/errors.ts';
 import { raceDeadline, sleep } from '../base/waiting.ts';
 import type { CallOptions } from './calls.ts';
+import { FailedOperations } from './failed-operations.ts';
 
 /** The state that another process needs to resume the session. It can be stored as JSON. */
 export interface SessionToken {
@@ -75,8 +76,7 @@ export class SessionSequencer {
   #settled: number;
   /** The checksum of the operation that may have been executed as number `#settled + 1`, or null. */
   #pending: number | null;
-  /** The checksum of the last operation if it was certainly not executed. Its retry is a first attempt. */
-  #rejected: number | null = null;
+  readonly #failed = new FailedOperations();
   #earlierOperations: Promise<unknown> = Promise.resolve();
   #unfinishedCount = 0;
   #isEnded = false;
@@ -111,11 +111,12 @@ export class SessionSequencer {
     }
     const deadlineMs = SYSTEM_CLOCK.nowMs() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     const earlierSettled = isResent ? Promise.resolve() : waitForEarlierOperations(this.#earlierOperations, options);
+    this.#failed.onCall(options.retry === true, this.#unfinishedCount === 0);
     this.#unfinishedCount++;
     const result = earlierSettled
       .then(() => this.#runNext(operation, { ...options, timeoutMs: deadlineMs - SYSTEM_CLOCK.nowMs() }))
       .catch((error: unknown) => {
-        if (isRejection(error)) this.#rejected = operation.checksum;
+        if (isRejection(error)) this.#failed.onRejected(operation.checksum);
         throw error;
       })
       .finally(() => this.#unfinishedCount--);
@@ -145,15 +146,9 @@ export class SessionSequencer {
   async #runNext<Value>(operation: Operation<Value>, { retry = false, ...options }: SessionOptions): Promise<Value> {
     if (this.#isFenced) throw retry ? sequenceSupersededError() : sequenceReusedError();
     const isResumed = this.#resumedFrom !== null;
-    // In a resumed session, the operation to retry may be the previous holder's.
-    if (retry && this.#pending === null && this.#rejected === null && !isResumed)
-      throw new PolderError(
-        'NothingToRetry',
-        'There is nothing to retry: the outcome of the session’s last operation is known.',
-      );
     const isRetry = this.#isPending(operation, retry);
     const before = { settled: this.#settled, pending: this.#pending };
-    this.#rejected = null;
+    this.#failed.onStarted(operation.checksum, retry);
     if (!isRetry) {
       // An abandoned operation keeps its number, because it may have been executed.
       if (this.#pending !== null) this.#settled++;
@@ -161,7 +156,10 @@ export class SessionSequencer {
     }
     const attemptOnce = (attemptOptions: CallOptions, mayHaveApplied: boolean): Promise<Value> =>
       this.#attempt(operation, attemptOptions, isRetry || isResumed ? 'any' : mayHaveApplied ? 'own' : 'none');
-    const value = await retryUntilSettled(attemptOnce, options, isRetry).catch((error: unknown) => {
+    let value: Value;
+    try {
+      value = await retryUntilSettled(attemptOnce, options, isRetry);
+    } catch (error) {
       if (isRetry) throw error;
       if (isMisuse(error)) {
         this.#isFenced = !isResumed;
@@ -172,18 +170,29 @@ export class SessionSequencer {
         this.#pending = before.pending;
       }
       throw error;
-    });
+    } finally {
+      if (before.pending !== null && this.#settled > before.settled) this.#failed.onAbandoned(before.pending);
+    }
     this.#settled += isResumed ? 1 + FENCING_GAP : 1;
     this.#pending = null;
     this.#resumedFrom = null;
     return value;
   }
 
-  /** Whether an operation is the pending one again. */
+  /** Whether an operation is the pending one again. Throws `NothingToRetry` or `SessionMisused`. */
   #isPending({ checksum }: Operation<unknown>, retry: boolean): boolean {
-    if (this.#resumedFrom !== null && checksum === this.#pending) return true;
-    const isOwn = this.#pending !== null && this.#pending !== this.#resumedFrom?.pending;
-    return retry && isOwn && checksum !== this.#rejected;
+    const isResumed = this.#resumedFrom !== null;
+    if (isResumed && checksum === this.#pending) return true;
+    if (!retry) return false;
+    const ownPending = this.#pending === this.#resumedFrom?.pending ? null : this.#pending;
+    const target = this.#failed.findRetryTarget(checksum, ownPending);
+    // In a resumed session, the operation to retry may be the previous holder's.
+    if (target === null && !isResumed)
+      throw new PolderError(
+        'NothingToRetry',
+        'There is nothing to retry: the outcome of the session’s last operation is known.',
+      );
+    return target === 'pending';
   }
 
   async #attempt<Value>(

@@ -13,6 +13,8 @@ class Cluster {
   executed = [];
   delayed = [];
   fate = 'answered';
+  /** While there are any, each attempt takes the next as its fate. */
+  nextFates = [];
   #records = new SessionRecords();
 
   constructor() {
@@ -26,6 +28,7 @@ class Cluster {
 
   #propose = async (envelope, { signal }) => {
     if (signal?.aborted) throw abortError(signal, false);
+    this.fate = this.nextFates.shift() ?? this.fate;
     if (this.fate === 'rejected') throw noSpaceError();
     if (this.fate === 'answered') return { value: this.execute(envelope) };
     if (this.fate === 'unanswered') this.execute(envelope);
@@ -107,3 +110,131 @@ test('equal commands run as often as their outcomes allow', () =>
     expect(new Set(results).size).toBe(results.length);
     expect(cluster.executed.length).toBeLessThanOrEqual(outcomes.filter((outcome) => outcome !== 'notApplied').length);
   }));
+
+const CALLER = fc.record({
+  isEqual: fc.boolean(),
+  leavesWhileQueued: fc.constantFrom(false, false, true),
+  /** For each retry, how many turns of the microtask queue the caller waits before it. */
+  retryDelays: fc.array(fc.constantFrom(0, 10, 100), { maxLength: 2 }),
+});
+const SHARED_PROGRAM = fc.record({
+  rounds: fc.array(fc.array(CALLER, { minLength: 1, maxLength: 4 }), { maxLength: 3 }),
+  fates: fc.array(fc.constantFrom('answered', 'rejected', 'unanswered', 'delayed'), { maxLength: 20 }),
+});
+
+/** Returns a result, `unknown` or `notApplied`. A refused retry leaves the outcome as it was. */
+async function runCaller(session, command, { leavesWhileQueued, retryDelays }) {
+  const controller = new AbortController();
+  const proposal = session.propose(command, { signal: controller.signal });
+  if (leavesWhileQueued) controller.abort();
+  let outcome = await proposal.catch((error) => error.outcome);
+  for (const turns of retryDelays) {
+    if (typeof outcome === 'number') break;
+    for (let turn = 0; turn < turns; turn++) await null;
+    const before = outcome;
+    outcome = await session
+      .propose(command, { retry: true })
+      .catch((error) => (/^(SessionMisused|NothingToRetry)$/.test(error.code) ? before : error.outcome));
+  }
+  return outcome;
+}
+
+test('callers that share a session get each command executed at most once, and as reported', () => {
+  const property = fc.asyncProperty(SHARED_PROGRAM, async ({ rounds, fates }) => {
+    const cluster = new Cluster();
+    cluster.nextFates = [...fates];
+    const session = cluster.open();
+    const calls = [];
+    for (const callers of rounds) {
+      const started = callers.map(async (caller) => {
+        const call = { command: caller.isEqual ? 0 : calls.length + 1 };
+        calls.push(call);
+        call.outcome = await runCaller(session, call.command, caller);
+      });
+      await Promise.all(started);
+    }
+    for (const envelope of cluster.delayed) cluster.execute(envelope);
+    const results = calls.filter(({ outcome }) => typeof outcome === 'number');
+    expect(new Set(results.map(({ outcome }) => outcome)).size).toBe(results.length);
+    for (const { command, outcome } of results) expect(cluster.executed[outcome - 1]).toBe(command);
+    for (const [command, equalCalls] of Map.groupBy(calls, (call) => call.command)) {
+      const mayHaveRun = equalCalls.filter(({ outcome }) => outcome !== 'notApplied');
+      expect(cluster.executed.filter((each) => each === command).length).toBeLessThanOrEqual(mayHaveRun.length);
+    }
+  });
+  return fc.assert(property, { numRuns: 1_000 });
+});
+
+/** Each step has a command, what the network does with it, and `true` for a retry. Steps in one list overlap. */
+test.each([
+  ['of a lone caller may differ, as in a timestamp', [[[1, 'delayed']], [[2, 'answered', true]]], 1, [2]],
+  [
+    'of a rejected command may equal an earlier one',
+    [[[1, 'unanswered']], [[1, 'rejected']], [[1, 'answered', true]]],
+    2,
+    [1, 1],
+  ],
+  ['may pass over a rejected command', [[[1, 'unanswered']], [[2, 'rejected']], [[1, 'answered', true]]], 1, [1]],
+  [
+    'of an abandoned command is refused',
+    [[[1, 'unanswered']], [[2, 'delayed']], [[1, 'answered', true]]],
+    'SessionMisused',
+    [1],
+  ],
+  [
+    'that fits one of two overlapping failures means that one',
+    [
+      [
+        [1, 'unanswered'],
+        [2, 'rejected'],
+      ],
+      [[1, 'answered', true]],
+    ],
+    1,
+    [1],
+  ],
+  [
+    'that fits both is refused',
+    [
+      [
+        [1, 'unanswered'],
+        [1, 'rejected'],
+      ],
+      [[1, 'answered', true]],
+    ],
+    'SessionMisused',
+    [1],
+  ],
+  [
+    'that fits neither is refused',
+    [
+      [
+        [1, 'delayed'],
+        [2, 'rejected'],
+      ],
+      [[3, 'answered', true]],
+    ],
+    'SessionMisused',
+    [],
+  ],
+  [
+    'of the only failure among overlapping calls may differ',
+    [
+      [
+        [1, 'answered'],
+        [2, 'delayed'],
+      ],
+      [[3, 'answered', true]],
+    ],
+    2,
+    [1, 3],
+  ],
+])('a retry %s', async (_, rounds, lastOutcome, executed) => {
+  const cluster = new Cluster();
+  cluster.nextFates = rounds.flat().map(([, fate]) => fate);
+  const session = cluster.open();
+  const send = ([command, , retry = false]) => session.propose(command, { retry }).catch(({ code }) => code);
+  let outcomes;
+  for (const steps of rounds) outcomes = await Promise.all(steps.map(send));
+  expect([outcomes.at(-1), cluster.executed]).toEqual([lastOutcome, executed]);
+});
