@@ -9,7 +9,7 @@ const heapStats = (used_heap_size: number, external_memory = 0) => ({
 
 it('commands are rejected while the state nearly fills the heap', () => {
   let heap = heapStats(100e6);
-  const budget = new HeapBudget(() => heap);
+  const budget = new HeapBudget(undefined, () => heap);
   heap = heapStats(3_600e6);
   // Nothing is rejected until a major GC has run, because `used_heap_size` still includes garbage.
   budget.check();
@@ -21,7 +21,7 @@ it('commands are rejected while the state nearly fills the heap', () => {
 
 it('commands are accepted if the heap was mostly filled before startup, by data other than the state', () => {
   let heap = heapStats(3_000e6);
-  const budget = new HeapBudget(() => heap);
+  const budget = new HeapBudget(undefined, () => heap);
   heap = heapStats(3_600e6);
   budget.onMajorGc();
   budget.check();
@@ -29,13 +29,29 @@ it('commands are accepted if the heap was mostly filled before startup, by data 
 
 it('commands are rejected while buffers that were allocated since startup nearly fill the memory', () => {
   let heap = heapStats(20e6, 100e6);
-  const budget = new HeapBudget(() => heap, 1_000e6);
+  const budget = new HeapBudget(
+    () => 550e6,
+    () => heap,
+    1_000e6,
+  );
   heap = heapStats(120e6, 650e6);
   budget.check();
   budget.onMajorGc();
   expect(() => budget.check()).toThrow(/954 MiB of memory/);
   heap = heapStats(120e6, 550e6);
   budget.check();
+});
+
+it("a program's own buffers do not count against a small state", () => {
+  let heap = heapStats(20e6, 100e6);
+  const budget = new HeapBudget(
+    () => 1e6,
+    () => heap,
+    1_000e6,
+  );
+  heap = heapStats(120e6, 900e6);
+  budget.onMajorGc();
+  expect(budget.isExhausted).toBe(false);
 });
 
 it.each([

@@ -2,10 +2,10 @@
  * Rejects commands before the state machine exhausts the heap. Otherwise all members would run out of memory, and would
  * do so again soon after each restart.
  */
-import { totalmem } from 'node:os';
 import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics } from 'node:v8';
 import { OperationError } from './errors.ts';
+import { memoryLimitBytes } from './memory-limit.ts';
 
 const MIB = 2 ** 20;
 /**
@@ -49,12 +49,6 @@ export function usableBytes({ heap_size_limit: limit }: HeapStats, flags: readon
 
 const NODE_FLAGS = [...(process.env['NODE_OPTIONS'] ?? '').split(/\s+/), ...process.execArgv];
 
-/** Returns the memory limit of the container, or else the memory of the machine. */
-export function memoryLimitBytes(): number {
-  // Without a limit, Node reports 0 or 2^64.
-  return Math.min(process.constrainedMemory?.() || Infinity, totalmem());
-}
-
 /** Whether more than this fraction of the usable heap is in use, including garbage. */
 export function isHeapAbove(fraction: number, heap: HeapStats = getHeapStatistics()): boolean {
   return heap.used_heap_size > fraction * usableBytes(heap);
@@ -65,6 +59,7 @@ type MemoryStats = HeapStats & { readonly external_memory: number };
 
 export class HeapBudget {
   readonly #readHeapStats: () => MemoryStats;
+  readonly #getStateBytes: () => number;
   readonly #baseline: MemoryStats;
   readonly #memoryLimitBytes: number;
   readonly #observer = new PerformanceObserver((list) => {
@@ -74,8 +69,16 @@ export class HeapBudget {
   /** Whether the heap was nearly full after the last major garbage collection. */
   #wasFullAfterGc = false;
 
-  /** Records the current heap usage as the baseline, so create the budget before loading the state. */
-  constructor(readHeapStats: () => MemoryStats = getHeapStatistics, limitBytes = memoryLimitBytes()) {
+  /**
+   * Records the current heap usage as the baseline, so create the budget before loading the state. `getStateBytes` bounds
+   * what the state holds outside the heap. Further buffers belong to the rest of the program.
+   */
+  constructor(
+    getStateBytes = () => 0,
+    readHeapStats: () => MemoryStats = getHeapStatistics,
+    limitBytes = memoryLimitBytes(),
+  ) {
+    this.#getStateBytes = getStateBytes;
     this.#readHeapStats = readHeapStats;
     this.#baseline = readHeapStats();
     this.#memoryLimitBytes = limitBytes;
@@ -114,7 +117,7 @@ export class HeapBudget {
 
   #isMemoryFull(stats: MemoryStats): boolean {
     const heapGrowth = stats.used_heap_size - this.#baseline.used_heap_size;
-    const bufferGrowth = stats.external_memory - this.#baseline.external_memory;
+    const bufferGrowth = Math.min(stats.external_memory - this.#baseline.external_memory, this.#getStateBytes());
     // A state that is mostly in the heap is bounded by the heap limit, which the operator may have set close to the memory limit.
     return (
       bufferGrowth > heapGrowth / 2 && heapGrowth + bufferGrowth > MAX_MEMORY_GROWTH_FRACTION * this.#memoryLimitBytes

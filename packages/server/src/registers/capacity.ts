@@ -1,6 +1,7 @@
 /** Decides whether the registers may grow. They stop short of the quota, the heap and the memory limit, so that the key-value store keeps room. */
 import { getHeapStatistics } from 'node:v8';
-import { HeapBudget, memoryLimitBytes, usableBytes } from '../base/heap-budget.ts';
+import { HeapBudget, usableBytes } from '../base/heap-budget.ts';
+import { memoryLimitBytes } from '../base/memory-limit.ts';
 
 const QUOTA_FRACTION = 0.9;
 const CLIENT_HEAP_FRACTION = 0.4;

@@ -6,6 +6,7 @@
 import { performance } from 'node:perf_hooks';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import type { KeyValue, LongRange, PairStream } from '@polder/core/kv';
+import { containerLimitBytes } from '../../base/memory-limit.ts';
 import { runExclusively, runInSteps } from '../../store/long-reads.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
 import { etcdError, toEtcdError } from './errors.ts';
@@ -21,7 +22,7 @@ import {
  * Maximum total bytes of encoded key-value pairs that this process buffers, across all clients. It holds a million small
  * keys. A container gets an eighth of its memory limit, if that is less.
  */
-const MAX_BUFFERED_BYTES = Math.min(256 * 1024 * 1024, (process.constrainedMemory?.() || Infinity) / 8);
+const MAX_BUFFERED_BYTES = Math.min(256 * 1024 * 1024, containerLimitBytes() / 8);
 /** gRPC has 32 bits for a message's length. */
 const MAX_LENGTH = 2 ** 32 - 1;
 

@@ -84,6 +84,9 @@ export class ReplicatedMachine<Command, Result, State, View>
   #stateRequest: StateRequest | null = null;
   /** Size of the user's state when it was last encoded or restored. */
   #stateBytes = 0;
+  /** Size of all commands that were applied, and of those that `#stateBytes` covers. */
+  #commandBytes = 0;
+  #coveredCommandBytes = 0;
   /** The newest snapshot. */
   #snapshot: StateSnapshot | null = null;
   readonly #warn = createWarnOnce();
@@ -127,6 +130,11 @@ export class ReplicatedMachine<Command, Result, State, View>
     }
   }
 
+  /** The most that the state is known to hold: its last encoding, and all commands since. */
+  get maxHeldBytes(): number {
+    return this.#stateBytes + this.#commandBytes - this.#coveredCommandBytes;
+  }
+
   /** Whether members can compare their states byte by byte. This needs a deterministic codec or a user's `digest`. */
   get isComparable(): boolean {
     return this.#options.codecs.state.isDeterministic || this.#machine.digest !== undefined;
@@ -155,6 +163,7 @@ export class ReplicatedMachine<Command, Result, State, View>
 
   #run(bytes: Uint8Array, context: ApplyContext): Result {
     const { create, codecs, verifyDeterminism } = this.#options;
+    this.#commandBytes += bytes.length;
     if (verifyDeterminism) return applyTwice(this.#machine, create, codecs, bytes, context);
     return this.#machine.apply(codecs.command.decode(bytes), context);
   }
@@ -228,6 +237,7 @@ export class ReplicatedMachine<Command, Result, State, View>
    */
   #startEncoding(options: EncodingOptions): StateEncoding {
     const index = this.appliedIndex();
+    const commandBytes = this.#commandBytes;
     const wrapErrors = <Value>(run: () => Value): Value => {
       try {
         return run();
@@ -247,8 +257,10 @@ export class ReplicatedMachine<Command, Result, State, View>
     const next = (): Uint8Array | null => {
       const chunk = wrapErrors(() => encoding.next());
       sizeBytes += chunk?.length ?? 0;
-      if (chunk === null) this.#stateBytes = sizeBytes;
-      return chunk;
+      if (chunk !== null) return chunk;
+      this.#stateBytes = sizeBytes;
+      this.#coveredCommandBytes = commandBytes;
+      return null;
     };
     return {
       get isStateCopied() {
@@ -296,6 +308,7 @@ export class ReplicatedMachine<Command, Result, State, View>
     this.#execution.restore(header);
     this.#machine = machine;
     this.#stateBytes = stateBytes;
+    this.#coveredCommandBytes = this.#commandBytes;
   }
 
   #restoreMachine(decodeState: () => State, index: number): ReplicatedStateMachine<Command, Result, State, View> {
