@@ -98,3 +98,10 @@ test('an id that 0.3.0 has stored stays a duplicate, whatever its age', async ()
   await store.put('queues/a/ids/old', '001700000000000-00000k3x9q2mz');
   expect(await store.queue('a').add(1, { id: 'old' })).toMatchObject({ isNew: false });
 });
+
+test('a program may give a queue a name of its own, which moves no job', async () => {
+  const { store } = startVirtualStore();
+  const queue = Object.assign(store.queue('a'), { name: 'label' });
+  await queue.add(1);
+  expect([queue.name, (await store.queue('a').waiting()).length]).toEqual(['label', 1]);
+});

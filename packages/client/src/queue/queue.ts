@@ -69,6 +69,11 @@ class StoredQueue<T> implements Queue<T> {
     return this.#name;
   }
 
+  /** A program may label the object with a `name` of its own, which changes nothing else. */
+  set name(value: string) {
+    Object.defineProperty(this, 'name', { value, writable: true, enumerable: true, configurable: true });
+  }
+
   static {
     makePrintable(this.prototype, ['name']);
   }

@@ -95,3 +95,11 @@ test('consecutive updates of a registration succeed with a round trip of 2 s', a
   instance.minLatencyMs = SECOND;
   for (const value of [1, 2, 3]) await expect(registration.update(value)).resolves.toBeUndefined();
 });
+
+test('a program may give a registration a key of its own, which changes no entry', async () => {
+  const { registration, seen, clock } = await startService();
+  Object.assign(registration, { key: 'label' });
+  await registration.update('changed');
+  await clock.sleep(SECOND);
+  expect([JSON.stringify(registration), [...seen.services.values()].length]).toEqual(['{"key":"label"}', 1]);
+});

@@ -70,6 +70,11 @@ class ServiceRegistration implements Registration {
     return this.#key;
   }
 
+  /** A program may label the object with a `key` of its own, which changes nothing else. */
+  set key(value: string) {
+    Object.defineProperty(this, 'key', { value, writable: true, enumerable: true, configurable: true });
+  }
+
   static {
     makePrintable(this.prototype, ['key']);
   }
