@@ -7,9 +7,11 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ClusterView, fetchClusterView } from './cluster-view.ts';
-import { sendMembershipRequest } from './membership-call.ts';
+import { MembershipRejection, sendMembershipRequest, UnknownMembershipOutcome } from './membership-call.ts';
 
 const POLL_MS = 50;
+const RETRY_MS = 200;
+const PASSING_REJECTIONS = ['ChangeUnderWay', 'NoLeader'];
 const START_TIMEOUT_MS = 60_000;
 const CALL_TIMEOUT_MS = 10_000;
 
@@ -48,7 +50,7 @@ export async function joinAsLearner(
       : parseAddress(parseEndpoint(options.peerUrl));
   const { keepsPlaceFor } = options;
   const request = { type: 'add', host, port, ...(keepsPlaceFor === undefined ? {} : { keepsPlaceFor }) } as const;
-  const id = await sendMembershipRequest(cluster, request, CALL_TIMEOUT_MS);
+  const id = await sendUntilKnown(() => sendMembershipRequest(cluster, request, CALL_TIMEOUT_MS), options.timeoutMs);
   const learner = (await fetchClusterView(locateCluster(options))).members.find((member) => member.id === id);
   if (learner === undefined)
     throw new CommandError(
@@ -57,6 +59,25 @@ export async function joinAsLearner(
     );
   if (hasStarted(learner)) terminal.progress(`${learner.name} was added as a learner, with the number ${id}.`);
   return learner;
+}
+
+/**
+ * Repeats an idempotent request after an unknown outcome. Until the time is up, it also waits for what that attempt may
+ * have left behind: an uncommitted change, an election, or members that do not answer.
+ */
+export async function sendUntilKnown(send: () => Promise<number>, timeoutMs: number): Promise<number> {
+  const deadlineMs = performance.now() + timeoutMs;
+  for (let unknownOutcome: UnknownMembershipOutcome | null = null; ; ) {
+    try {
+      return await send();
+    } catch (error) {
+      if (error instanceof UnknownMembershipOutcome) unknownOutcome = error;
+      if (unknownOutcome === null || !(error instanceof CommandError)) throw error;
+      const isFinal = error instanceof MembershipRejection && !PASSING_REJECTIONS.includes(error.code);
+      if (isFinal || performance.now() >= deadlineMs) throw unknownOutcome;
+    }
+    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+  }
 }
 
 /** Returns false for a member that has been added but whose process has not started yet, and so has no name. */
