@@ -11,6 +11,8 @@ export interface StreamOptions {
   /** Ends the stream without an error. */
   readonly signal?: AbortSignal;
   readonly metadata?: Readonly<Record<string, string>>;
+  /** @internal Sees the headers of the response. An error that it returns ends the stream. */
+  readonly checkHeaders?: ((headers: IncomingHttpHeaders) => GrpcError | undefined) | undefined;
 }
 
 /** Sends one message and yields the messages that the server sends back. */
@@ -19,13 +21,15 @@ export async function* streamCall(
   keepAlive: KeepAlive,
   method: string,
   message: Uint8Array,
-  { signal, metadata }: StreamOptions,
+  { signal, metadata, checkHeaders }: StreamOptions,
 ): AsyncGenerator<Uint8Array, void, void> {
   if (isAborted(signal)) return;
   const stream = open(session, { ...metadata, ':path': method });
   let status: IncomingHttpHeaders | null = null;
   stream.on('response', (headers) => {
-    if (headers['grpc-status'] !== undefined) status = headers;
+    const error = checkHeaders?.(headers);
+    if (error !== undefined) stream.destroy(error);
+    else if (headers['grpc-status'] !== undefined) status = headers;
   });
   stream.on('trailers', (headers) => {
     status = headers;

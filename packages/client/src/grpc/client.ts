@@ -61,6 +61,8 @@ export interface ClientCredentials {
  * 3 s of silence, the connection is closed and the calls fail.
  */
 export class GrpcClient {
+  /** @internal Sees the headers of each response. An error that it returns ends that call or stream. */
+  checkHeaders: StreamOptions['checkHeaders'];
   readonly #session: ClientHttp2Session;
   readonly #keepAlive: KeepAlive;
 
@@ -186,7 +188,7 @@ export class GrpcClient {
    * an error.
    */
   stream(method: string, message: Uint8Array, options: StreamOptions = {}): AsyncGenerator<Uint8Array, void, void> {
-    return streamCall(this.#session, this.#keepAlive, method, message, options);
+    return streamCall(this.#session, this.#keepAlive, method, message, { ...options, checkHeaders: this.checkHeaders });
   }
 
   /** Closes the connection. Calls in flight fail with an unknown outcome. */
@@ -238,7 +240,9 @@ export class GrpcClient {
     signal?.addEventListener('abort', onAbort, { once: true });
     stream.on('response', (headers) => {
       this.#keepAlive.onDataReceived();
-      if (headers['grpc-status'] !== undefined) status = headers;
+      const error = this.checkHeaders?.(headers);
+      if (error !== undefined) cancel(error);
+      else if (headers['grpc-status'] !== undefined) status = headers;
       else if (headers[':status'] !== 200)
         cancel(new GrpcError(GrpcCode.unavailable, `not a gRPC server: HTTP status ${headers[':status']}`));
     });

@@ -176,14 +176,15 @@ export class RegisterMembers implements MemberSource {
       user: undefined,
       leaderless: {
         metadata: credentials === undefined ? {} : { authorization: `Basic ${credentials}` },
-        probe: async (grpc, timeoutMs) => {
+        probe: async (grpc, timeoutMs, member) => {
           const sentAtMs = clock.monotonicMs();
-          const { wallMs, isInMinority, isSlow } = await checkReady(grpc, endpoints, timeoutMs);
+          const { wallMs, isInMinority, isSlow } = await checkReady(grpc, member, endpoints, timeoutMs);
           const nowMs = clock.monotonicMs();
           const times = { clockOffsetMs: Number(wallMs) - nowMs, roundTripMs: nowMs - sentAtMs };
           this.#reports.set(endpoint.address, { ...times, isInMinority, isSlow });
         },
       },
+      acceptsInstance: (_, instanceId) => !endpoints.isOtherCluster({ clusterId: 0n, instanceId }),
       onUnhealthy: (unhealthy) => this.leave(unhealthy),
     });
     endpoints.hasConnected = true;
@@ -208,9 +209,15 @@ function toDialError(endpoints: readonly Endpoint[], causes: readonly unknown[])
 }
 
 /** Sends no credentials, because the address may lead to another cluster. */
-async function checkReady(grpc: GrpcClient, endpoints: Endpoints, timeoutMs: number): Promise<StatusResponse> {
+async function checkReady(
+  grpc: GrpcClient,
+  member: MemberConnection,
+  endpoints: Endpoints,
+  timeoutMs: number,
+): Promise<StatusResponse> {
   const status = StatusResponse.decode(await grpc.call(`${SERVICE}/Status`, new Uint8Array(0), { timeoutMs }));
-  const reason = endpoints.isOtherCluster(status.clusterId) ? OTHER_CLUSTER : (status.notReady ?? status.failure);
+  const isOwn = endpoints.learn({ clusterId: status.clusterId, instanceId: member.instanceId });
+  const reason = isOwn ? (status.notReady ?? status.failure) : OTHER_CLUSTER;
   if (reason !== undefined) throw new GrpcError(GrpcCode.unavailable, reason, { neverSent: true });
   return status;
 }

@@ -13,6 +13,7 @@ import {
 } from '../generated/etcdserverpb/rpc.ts';
 import type { KeyValue } from '../generated/mvccpb/kv.ts';
 import { encodeGrpcMessage, GrpcCode, GrpcError } from '../grpc/status.ts';
+import { INSTANCE_HEADER } from '../transport/http2/cluster-ids.ts';
 
 /** A compression flag and a 32-bit length precede each gRPC message. */
 const PREFIX_BYTES = 5;
@@ -27,6 +28,8 @@ export interface OpenWatch {
 export class ScriptedServer {
   revision = 10;
   clusterId = 1n;
+  /** The random id of a Polder cluster. Without one, the server sends no such header. */
+  instanceId: string | undefined;
   /** URLs in the member list. */
   addresses: string[] = [];
   readonly watches: OpenWatch[] = [];
@@ -57,7 +60,7 @@ export class ScriptedServer {
       this.#sessions.add(session);
     });
     server.on('stream', (stream: ServerHttp2Stream, headers) => {
-      const call = new ServerCall(stream);
+      const call = new ServerCall(stream, this.instanceId);
       void call.request.then((request) => this.#serve(headers[':path'], request, call));
     });
   }
@@ -141,12 +144,13 @@ class ServerCall {
   readonly #stream: ServerHttp2Stream;
   #trailers = { 'grpc-status': '0', 'grpc-message': '' };
 
-  constructor(stream: ServerHttp2Stream) {
+  constructor(stream: ServerHttp2Stream, instanceId: string | undefined) {
     this.#stream = stream;
     // Clients cancel calls by resetting their streams.
     stream.on('error', () => undefined);
     stream.on('wantTrailers', () => stream.sendTrailers(this.#trailers));
-    if (!stream.closed) stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
+    const headers = { 'content-type': 'application/grpc', [INSTANCE_HEADER]: instanceId };
+    if (!stream.closed) stream.respond(headers, { waitForTrailers: true });
     this.request = new Promise((resolve) => {
       let received = Buffer.alloc(0);
       stream.on('data', (chunk: Buffer) => {

@@ -255,6 +255,11 @@ function checksumBits(clusterId: number): number {
   return Math.floor((clusterId % ID_RANGE) / DIRECTORY_RANGE);
 }
 
+/** Whether an advertised id is final, and is not the one that all clusters of earlier releases share. */
+export function isFinalRandomId(clusterId: number): boolean {
+  return clusterId > 0 && clusterId < LEGACY_ID;
+}
+
 /** Whether both cluster ids are final and differ. */
 export function areDifferentClusters(one: number, other: number): boolean {
   const areFinal = [one, other].every((clusterId) => clusterId !== 0 && clusterId < TENTATIVE);

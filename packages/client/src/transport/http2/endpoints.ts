@@ -2,6 +2,7 @@
  * The addresses of a cluster's members: those that the caller configured, and those discovered from the member list.
  */
 import { misuseError, redactAddress } from '../../support/error.ts';
+import { areOtherClusters, type ClusterIds, hasOtherName } from './cluster-ids.ts';
 
 export interface Endpoint {
   /** HOST:PORT, as in errors and events. */
@@ -10,10 +11,10 @@ export interface Endpoint {
   readonly port: number;
   readonly isSecure: boolean;
   /**
-   * The id of the cluster that advertised the address, or null for a configured address. The client verifies this id,
-   * because on the client's host an advertised address such as localhost may reach an unrelated server.
+   * Whether the address is from the member list. The client first verifies who answers there, because on the client's
+   * host an address such as localhost may reach an unrelated server.
    */
-  readonly clusterId: bigint | null;
+  readonly isAdvertised: boolean;
 }
 
 const ADDRESS_PATTERN = /^(?:(https?):\/\/)?(\[[0-9a-fA-F:.]+\]|[^[\]:/?#@\s]+):(\d{1,5})\/?$/;
@@ -30,8 +31,8 @@ export class Endpoints {
   preferredAddress: string | null = null;
   /** Whether any member was ever reached, which shows that the client's settings are right. */
   hasConnected = false;
-  /** The id of the cluster that the client uses, or 0n if it is unknown. */
-  clusterId = 0n;
+  /** The cluster that the client uses. */
+  cluster: ClusterIds = { clusterId: 0n };
 
   /** Throws `Misused` if an address is malformed. */
   constructor(addresses: readonly string[], hasTls: boolean, random: () => number) {
@@ -39,7 +40,7 @@ export class Endpoints {
       throw misuseError('There is no address to connect to. Pass an array such as ["10.0.0.1:2379"].');
     }
     this.#isSecureByDefault = hasTls || addresses.some((address) => String(address).startsWith('https:'));
-    const parsed = addresses.map((address) => parseEndpoint(address, null, this.#isSecureByDefault));
+    const parsed = addresses.map((address) => parseEndpoint(address, false, this.#isSecureByDefault));
     // Clients with the same list should not all connect to the same member.
     const start = Math.floor(random() * parsed.length);
     this.#configured = [...parsed.slice(start), ...parsed.slice(0, start)];
@@ -51,15 +52,15 @@ export class Endpoints {
   }
 
   /** Replaces the discovered endpoints with `urls`, the client URLs in the cluster's current member list. */
-  setDiscovered(urls: readonly string[], clusterId: bigint): void {
+  setDiscovered(urls: readonly string[]): void {
     // Without the cluster's id, the client could not verify who responds at a discovered address.
-    if (clusterId === 0n) return;
+    if (this.cluster.clusterId === 0n) return;
     const knownAddresses = new Set(this.#configured.map(({ address }) => address));
     const discovered: Endpoint[] = [];
     for (const url of urls) {
       // Members may have addresses that this client cannot use, such as unix sockets.
       if (!ADDRESS_PATTERN.test(url)) continue;
-      const endpoint = parseEndpoint(url, clusterId, this.#isSecureByDefault);
+      const endpoint = parseEndpoint(url, true, this.#isSecureByDefault);
       if (!knownAddresses.has(endpoint.address)) discovered.push(endpoint);
       knownAddresses.add(endpoint.address);
     }
@@ -83,17 +84,35 @@ export class Endpoints {
     this.#lastFailureByAddress.set(address, ++this.#failureCount);
   }
 
-  isOtherCluster(clusterId: bigint): boolean {
-    return this.clusterId !== 0n && clusterId !== 0n && clusterId !== this.clusterId;
+  isOtherCluster(cluster: ClusterIds): boolean {
+    return areOtherClusters(this.cluster, cluster);
   }
 
-  onConnected({ address }: Endpoint, clusterId: bigint): void {
-    if (this.isOtherCluster(clusterId)) {
+  /** Whether the latest answers of all configured addresses came from one other cluster with this one's name. */
+  isReplaced(answers: ReadonlyMap<string, ClusterIds>): boolean {
+    const clusters = this.#configured.map(({ address }) => answers.get(address));
+    const isSuccessor = (cluster: ClusterIds | undefined): boolean =>
+      cluster !== undefined && !hasOtherName(this.cluster, cluster) && cluster.instanceId === clusters[0]?.instanceId;
+    return clusters.every(isSuccessor);
+  }
+
+  /** Adds the ids that were unknown so far. Returns false, and adds nothing, if they belong to another cluster. */
+  learn(cluster: ClusterIds): boolean {
+    if (this.isOtherCluster(cluster)) return false;
+    const { clusterId, instanceId } = this.cluster;
+    this.cluster = { clusterId: clusterId || cluster.clusterId, instanceId: instanceId ?? cluster.instanceId };
+    return true;
+  }
+
+  onConnected({ address }: Endpoint, cluster: ClusterIds): void {
+    if (this.isOtherCluster(cluster)) {
       const problem = `Polder's client now uses another cluster, at ${address}, because its own does not answer`;
       const remedy = 'Unless you have restored or replaced the cluster, correct the address and restart this process';
       process.emitWarning(`${problem}. ${remedy}.`, { code: 'ClusterChanged' });
+      this.cluster = { clusterId: 0n };
+      this.#discovered = [];
     }
-    if (clusterId !== 0n) this.clusterId = clusterId;
+    this.learn(cluster);
     this.hasConnected = true;
     this.#lastFailureByAddress.delete(address);
   }
@@ -106,7 +125,7 @@ export function checkSchemes({ all }: Endpoints, hasTls: boolean): void {
   throw misuseError('Some addresses have TLS and others do not. Use https:// for all of them, or for none.');
 }
 
-function parseEndpoint(text: string, clusterId: bigint | null, isSecureByDefault: boolean): Endpoint {
+function parseEndpoint(text: string, isAdvertised: boolean, isSecureByDefault: boolean): Endpoint {
   const [, scheme, name = '', digits] = ADDRESS_PATTERN.exec(String(text)) ?? [];
   const port = Number(digits);
   if (name === '' || !(port >= 1 && port <= 65_535)) {
@@ -115,6 +134,6 @@ function parseEndpoint(text: string, clusterId: bigint | null, isSecureByDefault
   }
   // If the client uses TLS, it does so even for a discovered `http://` address. A member list must not be able to make
   // the client send its password in plaintext.
-  const isSecure = scheme === 'https' || (isSecureByDefault && !(clusterId === null && scheme === 'http'));
-  return { address: `${name}:${port}`, host: name.replace(/^\[|\]$/g, ''), port, isSecure, clusterId };
+  const isSecure = scheme === 'https' || (isSecureByDefault && (isAdvertised || scheme !== 'http'));
+  return { address: `${name}:${port}`, host: name.replace(/^\[|\]$/g, ''), port, isSecure, isAdvertised };
 }

@@ -8,6 +8,7 @@ import type { Clock } from '../../support/clock.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
 import type { ConnectionEvent, ConnectOptions, User } from '../remote/connect-options.ts';
 import { classifyFailure } from '../remote/failure.ts';
+import type { ClusterIds } from './cluster-ids.ts';
 import { dialInTurn, openConnection } from './dialer.ts';
 import type { Endpoint, Endpoints } from './endpoints.ts';
 import type { MemberComparison, MemberComparisonOptions } from './member-comparison.ts';
@@ -25,7 +26,8 @@ const DISCOVERY_TIMEOUT_MS = 2_000;
 const REDIAL_MS = 3_000;
 /**
  * A configured address may lead to another cluster by mistake, or because a backup was restored. So the client accepts
- * that cluster only if its own has not answered for longer than an election takes.
+ * that cluster only if its own has not answered for longer than an election takes, or if all configured addresses
+ * lead to one successor of the same name.
  */
 const OWN_CLUSTER_WAIT_MS = 3_000;
 
@@ -55,6 +57,8 @@ interface Waiter {
 export class Failover {
   /** The last connection error of each member, by address. */
   readonly #failures = new Map<string, ClientError>();
+  /** The other clusters that addresses have led to, in the current round of dials. */
+  readonly #otherClusters = new Map<string, ClusterIds>();
   readonly #options: FailoverOptions;
   readonly #closeController = new AbortController();
   readonly #connections = new Set<MemberConnection>();
@@ -71,7 +75,11 @@ export class Failover {
 
   /** The id of the cluster that the client uses, or 0n if it is unknown. */
   get clusterId(): bigint {
-    return this.#options.endpoints.clusterId;
+    return this.#options.endpoints.cluster.clusterId;
+  }
+
+  get instanceId(): string | undefined {
+    return this.#options.endpoints.cluster.instanceId;
   }
 
   /** The last error of each member, by address. */
@@ -202,6 +210,7 @@ export class Failover {
    */
   #dialAny(mayChangeCluster: boolean): Promise<MemberConnection | null> {
     const { endpoints, clock } = this.#options;
+    this.#otherClusters.clear();
     let winner: MemberConnection | undefined;
     const dial = async (endpoint: Endpoint): Promise<MemberConnection> => {
       const connection = await this.#dial(endpoint, mayChangeCluster);
@@ -219,9 +228,12 @@ export class Failover {
     const { endpoints } = this.#options;
     try {
       const connection = await this.#open(endpoint, this.#abandoned);
-      if (endpoints.isOtherCluster(connection.clusterId) && !mayChangeCluster) {
-        connection.close();
-        throw new GrpcError(GrpcCode.unavailable, OTHER_CLUSTER, { neverSent: true });
+      if (endpoints.isOtherCluster(connection)) {
+        this.#otherClusters.set(endpoint.address, connection);
+        if (endpoint.isAdvertised || !(mayChangeCluster || endpoints.isReplaced(this.#otherClusters))) {
+          connection.close();
+          throw new GrpcError(GrpcCode.unavailable, OTHER_CLUSTER, { neverSent: true });
+        }
       }
       this.#failures.delete(endpoint.address);
       return connection;
@@ -234,10 +246,17 @@ export class Failover {
 
   #open(endpoint: Endpoint, loginFrom?: MemberConnection): Promise<MemberConnection> {
     const { tls, user, needsLeader } = this.#options;
-    const { clusterId } = this;
+    const { cluster } = this.#options.endpoints;
     const onUnhealthy = (connection: MemberConnection, reason: string): void => this.failOver(connection, reason);
     const onSlowCall = (connection: MemberConnection): void => this.#onSlowCall(connection);
-    return openConnection(tls, { endpoint, clusterId, user, needsLeader, loginFrom, onUnhealthy, onSlowCall });
+    const listeners = { onUnhealthy, onSlowCall, acceptsInstance: this.#acceptsInstance.bind(this) };
+    return openConnection(tls, { endpoint, cluster, user, needsLeader, loginFrom, ...listeners });
+  }
+
+  /** A new cluster gets its id with its first commit, which may come after `#dial` has accepted the connection. */
+  #acceptsInstance(connection: MemberConnection, instanceId: string): boolean {
+    if (!this.#connections.has(connection)) return true;
+    return this.#options.endpoints.learn({ clusterId: connection.clusterId, instanceId });
   }
 
   #onSlowCall(connection: MemberConnection): void {
@@ -261,8 +280,8 @@ export class Failover {
   #setCurrent(connection: MemberConnection): void {
     if (this.#closeController.signal.aborted) return connection.close();
     const { endpoints } = this.#options;
-    const { endpoint, clusterId } = connection;
-    endpoints.onConnected(endpoint, clusterId);
+    const { endpoint } = connection;
+    endpoints.onConnected(endpoint, connection);
     // A previous connection can still be current here only if it has reached its stream limit.
     this.#current?.retire();
     this.#current = connection;
@@ -285,8 +304,8 @@ export class Failover {
     const { endpoints, clock, isStatic } = this.#options;
     while (this.#current === connection) {
       // The client's other connection has moved.
-      if (endpoints.isOtherCluster(connection.clusterId)) return this.failOver(connection, OTHER_CLUSTER);
-      if (isStatic !== true) endpoints.setDiscovered(connection.addresses, connection.clusterId);
+      if (endpoints.isOtherCluster(connection)) return this.failOver(connection, OTHER_CLUSTER);
+      if (isStatic !== true) endpoints.setDiscovered(connection.addresses);
       const isSmall = isStatic !== true && [1, 2].includes(connection.addresses.length);
       const intervalMs = isSmall ? SMALL_CLUSTER_DISCOVERY_INTERVAL_MS : DISCOVERY_INTERVAL_MS;
       await clock.sleep(intervalMs, this.#closeController.signal, true);

@@ -18,6 +18,7 @@ import { PROBE_AFTER_MS } from '../../support/timing.ts';
 import type { Certificates, User } from '../remote/connect-options.ts';
 import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';
 import { CallHistory } from './call-history.ts';
+import { areOtherClusters, type ClusterIds, INSTANCE_HEADER } from './cluster-ids.ts';
 import type { Endpoint } from './endpoints.ts';
 
 const SLOW_CALL_REPORT_MS = 100;
@@ -45,16 +46,21 @@ export interface MemberCallOptions {
 export interface DialOptions {
   readonly endpoint: Endpoint;
   /** The cluster that the client uses, if it is known. A login that another cluster refuses proves nothing. */
-  readonly clusterId?: bigint;
+  readonly cluster?: ClusterIds;
   /** `{}` trusts Node's CAs, and undefined disables TLS. */
   readonly tls: Certificates | undefined;
   readonly user: User | undefined;
   /** Whether requests fail if the member has no leader. Default: true. */
   readonly needsLeader?: boolean | undefined;
   /** Replaces the login and the health probe, for a service that works without a leader. `probe` throws a GrpcError. */
-  readonly leaderless?: { readonly metadata: Metadata; probe(grpc: GrpcClient, timeoutMs: number): Promise<void> };
+  readonly leaderless?: {
+    readonly metadata: Metadata;
+    probe(grpc: GrpcClient, timeoutMs: number, member: MemberConnection): Promise<void>;
+  };
   /** Called when the member has no leader or is unresponsive. */
   readonly onUnhealthy: (connection: MemberConnection, reason: string) => void;
+  /** Called when a response is the first to carry an `instanceId`. If it returns false, that response is discarded. */
+  readonly acceptsInstance?: (connection: MemberConnection, instanceId: string) => boolean;
   /** Called repeatedly while a slow call waits for its response. */
   readonly onSlowCall?: (connection: MemberConnection) => void;
   /** The connection whose token is used. Tokens are valid at every member, and a login is expensive. */
@@ -69,12 +75,13 @@ function findClusterId(response: Uint8Array): Uint8Array | undefined {
   return response.subarray(3, end + 1);
 }
 
-export class MemberConnection {
+export class MemberConnection implements ClusterIds {
   readonly endpoint: Endpoint;
   /** The cluster's client addresses. */
   addresses: readonly string[] = [];
   /** How long it took to open this connection, with the name lookup and the login. */
   openingMs = 0;
+  instanceId: string | undefined;
   readonly reportsSending = true;
   readonly history = new CallHistory();
   readonly #grpc: GrpcClient;
@@ -97,19 +104,20 @@ export class MemberConnection {
     this.#anonymousMetadata =
       options.leaderless?.metadata ?? (options.needsLeader === false ? {} : REQUIRE_LEADER_METADATA);
     if (options.loginFrom !== undefined) this.#login = options.loginFrom.#login;
+    grpc.checkHeaders = (headers) => this.#checkInstance(headers[INSTANCE_HEADER] as string | undefined);
     grpc.unref();
   }
 
   /** Connects, logs in, and checks that the member has a leader. Throws a GrpcError. */
   static async open(dialOptions: DialOptions): Promise<MemberConnection> {
-    const { endpoint, clusterId = 0n, tls, leaderless } = dialOptions;
+    const { endpoint, cluster = { clusterId: 0n }, tls, leaderless } = dialOptions;
     const startMs = performance.now();
     const connection = new MemberConnection(
       await GrpcClient.connect(endpoint.host, endpoint.port, CONNECT_TIMEOUT_MS, tls),
       dialOptions,
     );
     try {
-      if (!leaderless && endpoint.clusterId !== null) await connection.#checkCluster(endpoint.clusterId);
+      if (!leaderless && endpoint.isAdvertised) await connection.#checkCluster(cluster);
       const isAnonymous = !leaderless && dialOptions.user === undefined;
       await Promise.all([
         connection.refreshMembers(CONNECT_TIMEOUT_MS),
@@ -122,7 +130,7 @@ export class MemberConnection {
       const error = connection.#explain(cause);
       const isRefused = error instanceof GrpcError && classifyFailure(error).code === 'Unauthenticated';
       try {
-        if (isRefused && clusterId !== 0n) await connection.#checkCluster(clusterId);
+        if (isRefused && cluster.clusterId !== 0n) await connection.#checkCluster(cluster);
       } finally {
         connection.close();
       }
@@ -212,8 +220,20 @@ export class MemberConnection {
     const id = findClusterId(response);
     this.#encodedClusterId ??= id && Uint8Array.from(id);
     if (id === undefined || id.every((byte, index) => byte === this.#encodedClusterId?.[index])) return;
+    throw this.#onOtherResponder();
+  }
+
+  #checkInstance(instanceId: string | undefined): GrpcError | undefined {
+    if (instanceId === undefined || instanceId === this.instanceId) return undefined;
+    if (this.instanceId !== undefined || this.#options.acceptsInstance?.(this, instanceId) === false)
+      return this.#onOtherResponder();
+    this.instanceId = instanceId;
+    return undefined;
+  }
+
+  #onOtherResponder(): GrpcError {
     this.#options.onUnhealthy(this, OTHER_CLUSTER);
-    throw new GrpcError(GrpcCode.unavailable, OTHER_CLUSTER);
+    return new GrpcError(GrpcCode.unavailable, OTHER_CLUSTER);
   }
 
   /** Servers blame the token for a certificate whose user is unknown. Without a login, no token can be stale. */
@@ -250,7 +270,7 @@ export class MemberConnection {
    * leader.
    */
   async refreshMembers(timeoutMs: number, isRetry = false): Promise<void> {
-    if (this.#options.leaderless) return this.#options.leaderless.probe(this.#grpc, timeoutMs);
+    if (this.#options.leaderless) return this.#options.leaderless.probe(this.#grpc, timeoutMs, this);
     try {
       const request = MemberListRequest.encode({ linearizable: false }).finish();
       const metadata = await this.#getAuthMetadata();
@@ -273,11 +293,11 @@ export class MemberConnection {
   }
 
   /**
-   * Throws unless the member belongs to the cluster `clusterId`. The check must not log in, because that could reveal
+   * Throws unless the member belongs to `cluster`. The check must not log in, because that could reveal
    * the password to a server of another cluster. Instead it opens a watch: the response carries the cluster id even if
    * the watch is rejected.
    */
-  async #checkCluster(clusterId: bigint): Promise<void> {
+  async #checkCluster(cluster: ClusterIds): Promise<void> {
     const value = { ...WatchCreateRequest.decode(EMPTY_BYTES), key: FIRST_KEY };
     const request = WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish();
     const timeoutController = new AbortController();
@@ -287,7 +307,8 @@ export class MemberConnection {
       for await (const response of this.#grpc.stream('/etcdserverpb.Watch/Watch', request, {
         signal: timeoutController.signal,
       })) {
-        if (WatchResponse.decode(response).header?.clusterId === clusterId) return;
+        const isNamesake = WatchResponse.decode(response).header?.clusterId === cluster.clusterId;
+        if (isNamesake && !areOtherClusters(this, cluster)) return;
         reason = OTHER_CLUSTER;
         break;
       }

@@ -5,6 +5,8 @@ import type { MemberCallOptions } from '../http2/member-connection.ts';
 export interface Connection {
   /** The member's address, if it has one, for tracing. */
   readonly endpoint?: { readonly host: string; readonly port: number };
+  /** The random id of the member's cluster, if it is known. */
+  readonly instanceId?: string | undefined;
   /** Whether `call` calls its option `onSent`. */
   readonly reportsSending?: boolean;
   /** Sends a unary request. A read (`isRead`) is safe to retry, so it fails fast if the member looks unhealthy. */
@@ -20,6 +22,8 @@ export interface Connections {
   readonly usableConnection: Connection | null;
   /** The cluster id of the newest connection, or 0n if it is unknown. */
   readonly clusterId: bigint;
+  /** The random id of that cluster, if it is known. */
+  readonly instanceId?: string | undefined;
   /** Why the last attempts to connect failed. */
   readonly connectFailure: ClientError | null;
   /** Waits for a connection. If `signal` is aborted first, rejects with the abort reason. */

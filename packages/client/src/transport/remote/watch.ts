@@ -82,6 +82,7 @@ class Watch {
   /** All changes before this revision were reported. */
   #nextRevision = 1;
   #clusterId: bigint;
+  #instanceId: string | undefined;
   readonly #backoff: Backoff;
   readonly #failures: FailureStreak;
   /**
@@ -100,6 +101,7 @@ class Watch {
     this.#backoff = new Backoff(parameters.clock, BACKOFF);
     this.#failures = new FailureStreak(parameters.clock);
     this.#clusterId = parameters.clusterId;
+    this.#instanceId = parameters.streamConnections.instanceId;
     this.#overlapRevisions = parameters.canStartAtCompaction === true ? 0 : 1;
     this.#isStartVerified = typeof parameters.from !== 'number';
   }
@@ -142,16 +144,17 @@ class Watch {
     const { codecs, range } = this.#parameters;
     const request = codecs.Range.encode(revisionRequest(range));
     const response = codecs.Range.decode(await connection.call('/etcdserverpb.KV/Range', request, limits, true));
-    this.#checkCluster(response.header?.clusterId);
+    this.#checkCluster(connection, response.header?.clusterId);
     const revision = revisionOf(response);
     if (revision >= this.#nextRevision - 1) return;
     const text = `The store went back to revision ${revision}, but the watch had reached ${this.#nextRevision - 1}. It was restored.`;
     throw new ClientError('Reset', 'notApplied', `${text} Read the current state, and watch from there.`);
   }
 
-  #checkCluster(id = 0n): void {
+  #checkCluster({ instanceId }: Connection, id = 0n): void {
     if (this.#clusterId === 0n) this.#clusterId = id;
-    if (id === this.#clusterId) return;
+    this.#instanceId ??= instanceId;
+    if (id === this.#clusterId && (instanceId === undefined || instanceId === this.#instanceId)) return;
     const text = 'The member belongs to a different cluster than before, or to one that was restored from a backup.';
     throw new ClientError('Reset', 'notApplied', `${text} Read the current state, and watch from there.`);
   }
@@ -160,7 +163,7 @@ class Watch {
     for await (const bytes of connection.stream('/etcdserverpb.Watch/Watch', this.#encodeRequest(), this.#stopSignal)) {
       const response = this.#parameters.codecs.Watch.decode(bytes);
       if (response.canceled) this.#throwCanceled(response);
-      this.#checkCluster(response.header?.clusterId);
+      this.#checkCluster(connection, response.header?.clusterId);
       this.#failures.reset();
       this.#authFailures = 0;
       if (response.created) continue;

@@ -16,9 +16,8 @@ import { RequireLeaderGuard } from '../etcd/require-leader.ts';
 import { etcdMethods } from '../etcd/service.ts';
 import { WatchService } from '../etcd/watch-service.ts';
 import { reflectionMethods } from '../grpc/reflection.ts';
-import { type GrpcMethod, type GrpcMethods, isGrpc, serveGrpcCall } from '../grpc/server.ts';
+import { type GrpcMethod, type GrpcMethods, isGrpc, type MemberCallOptions, serveGrpcCall } from '../grpc/server.ts';
 import { registersMethods } from '../registers/methods.ts';
-import type { FindScheduler } from '../scheduling.ts';
 import { writeStoreMetrics } from '../store-metrics.ts';
 import { Clients } from './clients.ts';
 import { ConnectionLimit } from './connection-limit.ts';
@@ -42,7 +41,10 @@ const HEALTH_CHECK_PATH = '/grpc.health.v1.Health/Check';
 
 type RequiredServices = Pick<Services, 'store' | 'faults'>;
 
-export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Services, keyof RequiredServices>> {
+export interface ClientListenerOptions
+  extends MemberCallOptions,
+    RequiredServices,
+    Partial<Omit<Services, keyof RequiredServices>> {
   readonly host: string;
   /** 0 lets the system choose a free port. */
   readonly port: number;
@@ -69,8 +71,6 @@ export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Se
   readonly maxConnections?: number;
   /** Maximum number of concurrent gRPC calls and streams per connection. Default: no limit. */
   readonly maxConcurrentStreams?: number | undefined;
-  /** Default: all calls start at once. */
-  readonly findScheduler?: FindScheduler;
   /** Called with a log message when the limit of connections or of queued password checks is reached. */
   readonly onLimitReached?: (message: string) => void;
   /** Called with unexpected errors, which indicate a server bug rather than a bad request. */
@@ -126,7 +126,7 @@ export async function startClientListener(options: ClientListenerOptions): Promi
     }
     clients.authenticate(grpcRequester(stream, options.certificates), ({ methods }) => {
       if (!stream.isClosed)
-        serveGrpcCall(stream, methods, grpcMetrics, options.onBug, currentMessageLimit(store), options.findScheduler);
+        serveGrpcCall(stream, methods, grpcMetrics, options.onBug, currentMessageLimit(store), options);
     });
   }, options.maxConcurrentStreams);
   const acceptHttp1 = createHttp1Acceptor(http);

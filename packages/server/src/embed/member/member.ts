@@ -475,6 +475,7 @@ async function listen(
     watchProgressMs,
     maxConcurrentStreams,
     findScheduler: (path, message) => findScheduler(host.requests.schedulers, path, message),
+    getInstanceId: () => host.instanceId,
     corsRules,
     usage: () => host.usage(),
     metrics: [
