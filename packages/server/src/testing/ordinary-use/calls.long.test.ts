@@ -131,6 +131,10 @@ const SITUATIONS = {
     { ...THREE, roundTripsMs: createEqualDistances(70) },
     puts(400, 50_000, { callers: 128 }),
   ],
+  'lasting: 25 puts/s of 8 kB at two followers, 0.8 Mbit/s': [
+    { ...AT_FOLLOWER, bytesPerSecond: 100_000 },
+    puts(1_000, 8_000, { perSecond: 25, contacts: [2, 3] }),
+  ],
 };
 
 /** A count varies by about its square root when unrelated code draws other random numbers. Zero must stay zero. */
