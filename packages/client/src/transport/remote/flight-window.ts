@@ -1,7 +1,9 @@
 /** A member proposes no more at once. */
 const MAX_BYTES = 8 * 1024 * 1024;
 /** A smaller flight shows how distant a member is, and little of how much it can take. */
-const MIN_BYTES = 512 * 1024;
+const MIN_BYTES = 64 * 1024;
+/** The window after an overload, from which later answers find the right size. */
+const OVERLOAD_BYTES = 512 * 1024;
 /** The share of a call's remaining time within which everything in flight should be answered. */
 const FLIGHT_SHARE = 0.6;
 /** While calls fail by overload, there is no gain in sending one that may be late. So it needs this share of its timeout. */
@@ -56,7 +58,7 @@ export class FlightWindow {
   /** Called when a call has timed out, or the member has rejected it as one too many. */
   onOverload(timeoutMs: number): void {
     this.onRefused(timeoutMs);
-    this.bytes = MIN_BYTES;
+    this.bytes = Math.min(this.bytes, OVERLOAD_BYTES);
   }
 
   /** Called when a waiting call was refused. That says nothing about calls with longer timeouts. */
