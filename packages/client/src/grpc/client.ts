@@ -63,6 +63,8 @@ export interface ClientCredentials {
 export class GrpcClient {
   /** @internal Sees the headers of each response. An error that it returns ends that call or stream. */
   checkHeaders: StreamOptions['checkHeaders'];
+  /** @internal Sent with every unary call. */
+  commonMetadata: CallOptions['metadata'];
   readonly #session: ClientHttp2Session;
   readonly #keepAlive: KeepAlive;
 
@@ -211,6 +213,7 @@ export class GrpcClient {
     reject: (error: GrpcError) => void,
   ): void {
     const stream = this.#session.request({
+      ...this.commonMetadata,
       ...metadata,
       ':method': 'POST',
       ':path': method,

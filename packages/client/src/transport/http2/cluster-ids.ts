@@ -1,6 +1,6 @@
 /** Tells clusters apart. */
 
-/** The response header with a cluster's `instanceId`. */
+/** The header with a cluster's `instanceId`. A member leaves it out of a response if the request has the same. */
 export const INSTANCE_HEADER = 'polder-cluster-instance';
 
 export interface ClusterIds {

@@ -228,6 +228,7 @@ export class MemberConnection implements ClusterIds {
     if (this.instanceId !== undefined || this.#options.acceptsInstance?.(this, instanceId) === false)
       return this.#onOtherResponder();
     this.instanceId = instanceId;
+    this.#grpc.commonMetadata = { [INSTANCE_HEADER]: instanceId };
     return undefined;
   }
 
