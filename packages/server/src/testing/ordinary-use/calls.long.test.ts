@@ -135,6 +135,15 @@ const SITUATIONS = {
     { ...AT_FOLLOWER, bytesPerSecond: 100_000 },
     puts(1_000, 8_000, { perSecond: 25, contacts: [2, 3] }),
   ],
+  'outage: 70 puts of 100 kB, member paused for 4 s': [
+    ONE,
+    puts(70, 100_000, { outage: { machine: 1, ms: 4_000, isPause: true } }),
+  ],
+  'outage: 50 puts of 100 kB, wide, cut off for 3 s': [WIDE, puts(50, 100_000, { outage: { machine: 4, ms: 3_000 } })],
+  'outage: 1,500 puts of 1 kB, member paused for 4.5 s': [
+    ONE,
+    puts(1_500, 1_000, { outage: { machine: 1, ms: 4_500, isPause: true } }),
+  ],
 };
 
 /** A count varies by about its square root when unrelated code draws other random numbers. Zero must stay zero. */
