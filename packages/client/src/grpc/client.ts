@@ -1,4 +1,4 @@
-import type { ClientHttp2Session, IncomingHttpHeaders } from 'node:http2';
+import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
 import { connect, constants } from 'node:http2';
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
@@ -276,12 +276,15 @@ export class GrpcClient {
       const isRefused = stream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
       settle(isRefused ? refusedStreamError() : (connectionError ?? toResponseOrError(status, reader.answer)));
     });
-    const frame = frameMessage(message);
-    if (frame.length <= STREAM_WINDOW_BYTES) return void stream.end(frame, onSent);
-    // The rest waits a round trip for the server's flow control, during which the link is free for other requests.
-    stream.write(frame.subarray(0, STREAM_WINDOW_BYTES), onSent);
-    stream.end(frame.subarray(STREAM_WINDOW_BYTES));
+    sendRequest(stream, frameMessage(message), onSent);
   }
+}
+
+function sendRequest(stream: ClientHttp2Stream, frame: Uint8Array, onSent: CallOptions['onSent']): void {
+  if (frame.length <= STREAM_WINDOW_BYTES) return void stream.end(frame, onSent);
+  // The rest waits a round trip for the server's flow control, during which the link is free for other requests.
+  stream.write(frame.subarray(0, STREAM_WINDOW_BYTES), onSent);
+  stream.end(frame.subarray(STREAM_WINDOW_BYTES));
 }
 
 /**

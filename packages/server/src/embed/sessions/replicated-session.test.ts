@@ -130,7 +130,7 @@ async function runCaller(session, command, { leavesWhileQueued, retryDelays }) {
   let outcome = await proposal.catch((error) => error.outcome);
   for (const turns of retryDelays) {
     if (typeof outcome === 'number') break;
-    for (let turn = 0; turn < turns; turn++) await null;
+    for (let turn = 0; turn < turns; turn++) await Promise.resolve();
     const before = outcome;
     outcome = await session
       .propose(command, { retry: true })
