@@ -12,11 +12,13 @@ const OVERLOAD_SHARE = 0.7;
 const MAX_TIMEOUT_MS = 5_000;
 /** The first calls may meet an outage, so a longer time is never taken for the member's distance. */
 const MAX_DISTANCE_MS = 1_000;
+/** A longer time without any answer is an outage. */
+const MAX_SILENCE_MS = 2_000;
 
 export interface AnsweredCall {
   /** The time that the call had left when it was sent. */
   readonly remainingMs: number;
-  readonly tookMs: number;
+  readonly sentAtMs: number;
   /** What was in flight while the call was, including the call. */
   readonly flightBytes: number;
 }
@@ -27,6 +29,8 @@ export class FlightWindow {
   readonly #margin: number;
   #neededMs = 0;
   #fastestMs = MAX_DISTANCE_MS;
+  #lastAnswerMs = -Infinity;
+  #outageEndMs = -Infinity;
 
   /** A waiting call needs `margin` times as long as recent calls have taken. */
   constructor(margin: number) {
@@ -45,7 +49,12 @@ export class FlightWindow {
   }
 
   /** `flightCalls` calls are in flight, so that many answers replace the time that earlier ones needed. */
-  onAnswered({ remainingMs, tookMs, flightBytes }: AnsweredCall, flightCalls: number): void {
+  onAnswered({ remainingMs, sentAtMs, flightBytes }: AnsweredCall, nowMs: number, flightCalls: number): void {
+    if (nowMs - Math.max(this.#lastAnswerMs, sentAtMs) > MAX_SILENCE_MS) this.#outageEndMs = nowMs;
+    this.#lastAnswerMs = nowMs;
+    // A call that has sat out an outage says nothing about the next ones.
+    if (sentAtMs < this.#outageEndMs) return;
+    const tookMs = nowMs - sentAtMs;
     this.#fastestMs = Math.min(this.#fastestMs, tookMs);
     const targetMs = Math.max(FLIGHT_SHARE * Math.min(remainingMs, MAX_TIMEOUT_MS), 2 * this.#fastestMs);
     if (flightBytes >= MIN_BYTES)
