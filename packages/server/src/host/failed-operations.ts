@@ -18,8 +18,9 @@ export class FailedOperations {
   readonly #abandoned: number[] = [];
   #burst = createBurst();
 
-  onCall(isRetry: boolean, isIdle: boolean): void {
-    if (isIdle && !isRetry) this.#burst = createBurst();
+  /** A burst with overlapping calls lasts while an outcome is pending, because its caller may still retry. */
+  onCall(isRetry: boolean, isIdle: boolean, hasPending: boolean): void {
+    if (isIdle && !isRetry && !(this.#burst.hasOverlap && hasPending)) this.#burst = createBurst();
     this.#burst.hasOverlap ||= !isIdle;
   }
 

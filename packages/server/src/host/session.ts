@@ -111,7 +111,7 @@ export class SessionSequencer {
     }
     const deadlineMs = SYSTEM_CLOCK.nowMs() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     const earlierSettled = isResent ? Promise.resolve() : waitForEarlierOperations(this.#earlierOperations, options);
-    this.#failed.onCall(options.retry === true, this.#unfinishedCount === 0);
+    this.#failed.onCall(options.retry === true, this.#unfinishedCount === 0, this.#pending !== null);
     this.#unfinishedCount++;
     const result = earlierSettled
       .then(() => this.#runNext(operation, { ...options, timeoutMs: deadlineMs - SYSTEM_CLOCK.nowMs() }))

@@ -206,6 +206,19 @@ test.each([
     [1],
   ],
   [
+    'that fits both is still refused after a further rejected call',
+    [
+      [
+        [1, 'unanswered'],
+        [1, 'rejected'],
+      ],
+      [[1, 'rejected']],
+      [[1, 'answered', true]],
+    ],
+    'SessionMisused',
+    [1],
+  ],
+  [
     'that fits neither is refused',
     [
       [
