@@ -1,10 +1,15 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { HeapBudget, usableBytes } from './heap-budget.ts';
 
 const heapStats = (used_heap_size: number, external_memory = 0) => ({
   used_heap_size,
   external_memory,
   heap_size_limit: 4_345e6,
+});
+
+const stateOf = (maxHeldBytes: number, estimate = () => maxHeldBytes) => ({
+  maxHeldBytes,
+  estimateSnapshotBytes: estimate,
 });
 
 it('commands are rejected while the state nearly fills the heap', () => {
@@ -29,11 +34,7 @@ it('commands are accepted if the heap was mostly filled before startup, by data 
 
 it('commands are rejected while buffers that were allocated since startup nearly fill the memory', () => {
   let heap = heapStats(20e6, 100e6);
-  const budget = new HeapBudget(
-    () => 550e6,
-    () => heap,
-    1_000e6,
-  );
+  const budget = new HeapBudget(stateOf(550e6), () => heap, 1_000e6);
   heap = heapStats(120e6, 650e6);
   budget.check();
   budget.onMajorGc();
@@ -44,14 +45,21 @@ it('commands are rejected while buffers that were allocated since startup nearly
 
 it("a program's own buffers do not count against a small state", () => {
   let heap = heapStats(20e6, 100e6);
-  const budget = new HeapBudget(
-    () => 1e6,
-    () => heap,
-    1_000e6,
-  );
+  const budget = new HeapBudget(stateOf(1e6), () => heap, 1_000e6);
   heap = heapStats(120e6, 900e6);
   budget.onMajorGc();
   expect(budget.isExhausted).toBe(false);
+});
+
+it('buffers that small commands have allocated count, and the state is not estimated again until more are', () => {
+  let heap = heapStats(20e6, 100e6);
+  const estimate = vi.fn(() => 700e6);
+  const budget = new HeapBudget(stateOf(1e6, estimate), () => heap, 1_000e6);
+  for (const externalBytes of [300e6, 800e6, 820e6]) {
+    heap = heapStats(20e6, externalBytes);
+    budget.onMajorGc();
+  }
+  expect([budget.isExhausted, estimate.mock.calls.length]).toEqual([true, 1]);
 });
 
 it.each([

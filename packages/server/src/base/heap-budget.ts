@@ -31,6 +31,11 @@ const MIN_GROWTH_FRACTION = 0.5;
  */
 const MAX_MEMORY_GROWTH_FRACTION = 0.6;
 
+/** A member holds what its state does, and the log's copy of it. */
+const COPIES_OF_STATE = 2;
+/** The state is estimated again once the buffers have grown by this fraction of the memory limit. */
+const ESTIMATE_STEP_FRACTION = 0.05;
+
 export type HeapStats = Pick<ReturnType<typeof getHeapStatistics>, 'used_heap_size' | 'heap_size_limit'>;
 
 /** Returns the size limit of the old generation. `flags` are Node's command-line flags. */
@@ -57,9 +62,21 @@ export function isHeapAbove(fraction: number, heap: HeapStats = getHeapStatistic
 /** `external_memory` counts buffers, which are outside the heap and its limit. */
 type MemoryStats = HeapStats & { readonly external_memory: number };
 
+/** Tells a state's buffers from those of the rest of the program. */
+export interface MeasuredState {
+  /** The size of the last snapshot, and of the commands since. */
+  readonly maxHeldBytes: number;
+  /** This may be slow, but it also finds the buffers that small commands have allocated. */
+  estimateSnapshotBytes(maxBytes: number): number;
+}
+
+const NO_BUFFERS: MeasuredState = { maxHeldBytes: 0, estimateSnapshotBytes: () => 0 };
+
 export class HeapBudget {
   readonly #readHeapStats: () => MemoryStats;
-  readonly #getStateBytes: () => number;
+  readonly #state: MeasuredState;
+  /** The state's estimated size, and the size of all buffers at that time. */
+  #estimate = { stateBytes: 0, externalBytes: 0 };
   readonly #baseline: MemoryStats;
   readonly #memoryLimitBytes: number;
   readonly #observer = new PerformanceObserver((list) => {
@@ -69,16 +86,13 @@ export class HeapBudget {
   /** Whether the heap was nearly full after the last major garbage collection. */
   #wasFullAfterGc = false;
 
-  /**
-   * Records the current heap usage as the baseline, so create the budget before loading the state. `getStateBytes` bounds
-   * what the state holds outside the heap. Further buffers belong to the rest of the program.
-   */
+  /** Records the current heap usage as the baseline, so create the budget before loading the state. */
   constructor(
-    getStateBytes = () => 0,
+    state = NO_BUFFERS,
     readHeapStats: () => MemoryStats = getHeapStatistics,
     limitBytes = memoryLimitBytes(),
   ) {
-    this.#getStateBytes = getStateBytes;
+    this.#state = state;
     this.#readHeapStats = readHeapStats;
     this.#baseline = readHeapStats();
     this.#memoryLimitBytes = limitBytes;
@@ -93,6 +107,12 @@ export class HeapBudget {
   }
 
   onMajorGc(): void {
+    const stats = this.#readHeapStats();
+    const growthBytes = Math.abs(stats.external_memory - this.#estimate.externalBytes);
+    if (growthBytes > ESTIMATE_STEP_FRACTION * this.#memoryLimitBytes && this.#isMemoryFull(stats, Infinity)) {
+      const stateBytes = this.#state.estimateSnapshotBytes(this.#memoryLimitBytes);
+      this.#estimate = { stateBytes, externalBytes: stats.external_memory };
+    }
     this.#wasFullAfterGc = this.#isFullNow();
   }
 
@@ -115,9 +135,13 @@ export class HeapBudget {
     throw new OperationError('NoSpace', 'notApplied', `${problem}. ${remedy}`);
   }
 
-  #isMemoryFull(stats: MemoryStats): boolean {
+  get #maxOwnBufferBytes(): number {
+    return COPIES_OF_STATE * Math.max(this.#state.maxHeldBytes, this.#estimate.stateBytes);
+  }
+
+  #isMemoryFull(stats: MemoryStats, maxBufferBytes = this.#maxOwnBufferBytes): boolean {
     const heapGrowth = stats.used_heap_size - this.#baseline.used_heap_size;
-    const bufferGrowth = Math.min(stats.external_memory - this.#baseline.external_memory, this.#getStateBytes());
+    const bufferGrowth = Math.min(stats.external_memory - this.#baseline.external_memory, maxBufferBytes);
     // A state that is mostly in the heap is bounded by the heap limit, which the operator may have set close to the memory limit.
     return (
       bufferGrowth > heapGrowth / 2 && heapGrowth + bufferGrowth > MAX_MEMORY_GROWTH_FRACTION * this.#memoryLimitBytes

@@ -20,7 +20,7 @@ export function estimateBytes(root: object, maxBytes: number): number {
     bytes += typeof value === 'string' ? value.length + 2 : VALUE_BYTES;
     if (typeof value !== 'object' || value === null || seen.has(value)) continue;
     seen.add(value);
-    if (ArrayBuffer.isView(value)) bytes += value.byteLength;
+    if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) bytes += value.byteLength;
     else stack.push(iterateChildren(value));
   }
   return bytes;

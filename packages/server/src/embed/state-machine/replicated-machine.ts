@@ -135,6 +135,16 @@ export class ReplicatedMachine<Command, Result, State, View>
     return this.#stateBytes + this.#commandBytes - this.#coveredCommandBytes;
   }
 
+  /** Estimates the size of a snapshot without encoding it, and stops above `maxBytes`. */
+  estimateSnapshotBytes(maxBytes: number): number {
+    try {
+      return estimateBytes({ state: this.#getState() }, maxBytes);
+    } catch {
+      // The next real snapshot reports the error.
+      return 0;
+    }
+  }
+
   /** Whether members can compare their states byte by byte. This needs a deterministic codec or a user's `digest`. */
   get isComparable(): boolean {
     return this.#options.codecs.state.isDeterministic || this.#machine.digest !== undefined;

@@ -438,7 +438,7 @@ export async function startReplicated<Command, Result, State, View>(
     formatGate,
     areSnapshotsCompared: protocolOf(options.consensus).signs,
   });
-  const heapBudget = new HeapBudget(() => machine.maxHeldBytes);
+  const heapBudget = new HeapBudget(machine);
   const hostedMachine = { machine, revision: () => machine.appliedIndex() };
   const host: ReplicatedHost<View> = await Host.start(
     { ...resolvedOptions, state: machineKind(options.stateName), skipEntries },
