@@ -74,7 +74,8 @@ export async function sendUntilKnown(send: () => Promise<number>, timeoutMs: num
       if (error instanceof UnknownMembershipOutcome) unknownOutcome = error;
       if (unknownOutcome === null || !(error instanceof CommandError)) throw error;
       const isFinal = error instanceof MembershipRejection && !PASSING_REJECTIONS.includes(error.code);
-      if (isFinal || performance.now() >= deadlineMs) throw unknownOutcome;
+      if (isFinal) throw new UnknownMembershipOutcome(`An answer was lost, and the retry failed: ${error.message}`);
+      if (performance.now() >= deadlineMs) throw unknownOutcome;
     }
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
