@@ -8,6 +8,7 @@ import { GrpcCode, GrpcError } from '../grpc/status.ts';
 import { waitAtMost } from '../support/deadline.ts';
 import { ClientError } from '../support/error.ts';
 import { SLOW_CALL_MS, SLOW_FACTOR } from '../transport/http2/call-history.ts';
+import { addressTo } from '../transport/http2/cluster-ids.ts';
 import { dialInTurn, openConnection } from '../transport/http2/dialer.ts';
 import type { Endpoint, Endpoints } from '../transport/http2/endpoints.ts';
 import { type FailoverOptions, toConnectError } from '../transport/http2/failover.ts';
@@ -215,7 +216,9 @@ async function checkReady(
   endpoints: Endpoints,
   timeoutMs: number,
 ): Promise<StatusResponse> {
-  const status = StatusResponse.decode(await grpc.call(`${SERVICE}/Status`, new Uint8Array(0), { timeoutMs }));
+  const status = StatusResponse.decode(
+    await grpc.call(`${SERVICE}/Status`, new Uint8Array(0), { timeoutMs, metadata: addressTo(endpoints.cluster) }),
+  );
   const isOwn = endpoints.learn({ clusterId: status.clusterId, instanceId: member.instanceId });
   const reason = isOwn ? (status.notReady ?? status.failure) : OTHER_CLUSTER;
   if (reason !== undefined) throw new GrpcError(GrpcCode.unavailable, reason, { neverSent: true });

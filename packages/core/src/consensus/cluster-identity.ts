@@ -260,6 +260,11 @@ export function isFinalRandomId(clusterId: number): boolean {
   return clusterId > 0 && clusterId < LEGACY_ID;
 }
 
+/** Returns an advertised id without its flag, or null if there is none, or if it is that of earlier releases. */
+export function toRandomId(clusterId: number): number | null {
+  return isFinalRandomId(clusterId % ID_RANGE) ? clusterId % ID_RANGE : null;
+}
+
 /** Whether both cluster ids are final and differ. */
 export function areDifferentClusters(one: number, other: number): boolean {
   const areFinal = [one, other].every((clusterId) => clusterId !== 0 && clusterId < TENTATIVE);

@@ -8,7 +8,7 @@ import {
   injectByzantineFault,
   protocolOf,
 } from '@polder/core';
-import { isFinalRandomId, type LogView, type ProposalWindow } from '@polder/core/internal';
+import type { LogView, ProposalWindow } from '@polder/core/internal';
 import { CHANNELS } from '../base/channels.ts';
 import { asError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
@@ -323,12 +323,6 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   /** Returns the driver's status. It is cached between ticks, because every response reads it. */
   status(): DriverStatus {
     return this.#status ?? this.#driver.status();
-  }
-
-  /** The random id that tells this cluster from others of its name, or null. PBFT's id is only a checksum. */
-  get instanceId(): number | null {
-    const { cluster = 0 } = this.status();
-    return isFinalRandomId(cluster) && !protocolOf(this.options.consensus).signs ? cluster : null;
   }
 
   viewLog(): LogView {

@@ -1,6 +1,9 @@
 /** Tells clusters apart. */
 
-/** The header with a cluster's `instanceId`. A member leaves it out of a response if the request has the same. */
+/**
+ * The header with a cluster's `instanceId`. A member refuses a request that names another id, and leaves the header out of
+ * its response to one that names its own.
+ */
 export const INSTANCE_HEADER = 'polder-cluster-instance';
 
 export interface ClusterIds {
@@ -21,4 +24,9 @@ export function hasOtherName(one: ClusterIds, other: ClusterIds): boolean {
 export function areOtherClusters(one: ClusterIds, other: ClusterIds): boolean {
   const areKnown = one.instanceId !== undefined && other.instanceId !== undefined;
   return hasOtherName(one, other) || (areKnown && one.instanceId !== other.instanceId);
+}
+
+/** Returns the metadata that makes every other cluster refuse a request, even before its own id is final. */
+export function addressTo({ instanceId }: ClusterIds): Readonly<Record<string, string>> {
+  return instanceId === undefined ? {} : { [INSTANCE_HEADER]: instanceId };
 }

@@ -106,7 +106,7 @@ export class Endpoints {
 
   onConnected({ address }: Endpoint, cluster: ClusterIds): void {
     if (this.isOtherCluster(cluster)) {
-      const problem = `Polder's client now uses another cluster, at ${address}, because its own does not answer`;
+      const problem = `Polder's client now uses another cluster, at ${address}`;
       const remedy = 'Unless you have restored or replaced the cluster, correct the address and restart this process';
       process.emitWarning(`${problem}. ${remedy}.`, { code: 'ClusterChanged' });
       this.cluster = { clusterId: 0n };

@@ -18,7 +18,7 @@ import { PROBE_AFTER_MS } from '../../support/timing.ts';
 import type { Certificates, User } from '../remote/connect-options.ts';
 import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';
 import { CallHistory } from './call-history.ts';
-import { areOtherClusters, type ClusterIds, INSTANCE_HEADER } from './cluster-ids.ts';
+import { addressTo, areOtherClusters, type ClusterIds, INSTANCE_HEADER } from './cluster-ids.ts';
 import type { Endpoint } from './endpoints.ts';
 
 const SLOW_CALL_REPORT_MS = 100;
@@ -228,7 +228,7 @@ export class MemberConnection implements ClusterIds {
     if (this.instanceId !== undefined || this.#options.acceptsInstance?.(this, instanceId) === false)
       return this.#onOtherResponder();
     this.instanceId = instanceId;
-    this.#grpc.commonMetadata = { [INSTANCE_HEADER]: instanceId };
+    this.#grpc.commonMetadata = addressTo(this);
     return undefined;
   }
 
@@ -307,6 +307,7 @@ export class MemberConnection implements ClusterIds {
     try {
       for await (const response of this.#grpc.stream('/etcdserverpb.Watch/Watch', request, {
         signal: timeoutController.signal,
+        metadata: addressTo(cluster),
       })) {
         const isNamesake = WatchResponse.decode(response).header?.clusterId === cluster.clusterId;
         if (isNamesake && !areOtherClusters(this, cluster)) return;

@@ -28,6 +28,7 @@ const REJECTIONS: readonly (readonly [RegExp, ErrorCode, Remedy])[] = [
   [/user name is empty/, 'Unauthenticated', 'newLogin'],
   [/permission denied/, 'PermissionDenied', 'none'],
   [/no leader|leader changed|proposal dropped|for learner|not capable/, 'NoLeader', 'otherMember'],
+  [/meant for another cluster/, 'NoAnswer', 'otherMember'],
   [/too many requests/, 'TooManyRequests', 'laterAttempt'],
   [/database space exceeded/, 'NoSpace', 'none'],
   [/corrupt cluster/, 'CorruptCluster', 'none'],

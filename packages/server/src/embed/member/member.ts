@@ -16,6 +16,7 @@ import {
   startAutoCompaction,
 } from '../../api/etcd/auto-compaction.ts';
 import { raiseFailedStartAlarm } from '../../api/etcd/failed-start-alarm.ts';
+import { ClusterInstance } from '../../api/grpc/cluster-instance.ts';
 import type { GrpcMethods } from '../../api/grpc/server.ts';
 import { type CorsRules, parseOrigin } from '../../api/http/cors.ts';
 import { startClientListener } from '../../api/http/listener.ts';
@@ -475,7 +476,10 @@ async function listen(
     watchProgressMs,
     maxConcurrentStreams,
     findScheduler: (path, message) => findScheduler(host.requests.schedulers, path, message),
-    getInstanceId: () => host.instanceId,
+    // PBFT's id is only a checksum of its members.
+    clusterInstance: protocolOf(host.options.consensus).signs
+      ? undefined
+      : new ClusterInstance(() => host.status().cluster ?? 0),
     corsRules,
     usage: () => host.usage(),
     metrics: [
