@@ -10,7 +10,6 @@ test.each([
   ['a tentative id is not sent, but refuses another', TENTATIVE + 0xab, false, true],
   ['the id of earlier releases is neither', LEGACY, false, false],
   ['nor is its tentative form', TENTATIVE + LEGACY, false, false],
-  ['nor is a missing id', 0, false, false],
 ])('%s', (_, clusterId, isSent, refusesOthers) => {
   const instance = new ClusterInstance(() => clusterId);
   expect(instance.getResponseHeaders({}) !== RESPONSE_HEADERS).toBe(isSent);
@@ -20,4 +19,10 @@ test.each([
     false,
     refusesOthers,
   ]);
+});
+
+test('a member without any id refuses every request that names one', () => {
+  const instance = new ClusterInstance(() => 0);
+  expect([{}, naming('ab')].map((request) => instance.isMeantForAnother(request))).toEqual([false, true]);
+  expect(instance.getResponseHeaders({})).toBe(RESPONSE_HEADERS);
 });

@@ -26,10 +26,14 @@ export class ClusterInstance {
     this.#getClusterId = getClusterId;
   }
 
-  /** A tentative id counts too, because the registers serve before it is final. */
+  /**
+   * The registers serve before the id is final, and after a restore even before there is one. So a tentative id counts
+   * too, and a member without any belongs to no cluster that a client could name.
+   */
   isMeantForAnother({ [HEADER]: wanted }: IncomingHttpHeaders): boolean {
-    const { text } = this.#current;
-    return wanted !== undefined && text !== undefined && wanted !== text;
+    if (wanted === undefined) return false;
+    const { clusterId, text } = this.#current;
+    return clusterId === 0 || (text !== undefined && wanted !== text);
   }
 
   /** A client that names the id is not told it again, because the header would add a third to a small response. */
