@@ -205,14 +205,8 @@ export class GrpcClient {
     });
   }
 
-  #startCall(
-    method: string,
-    message: Uint8Array,
-    { timeoutMs, signal, metadata, onSent }: CallOptions,
-    resolve: (response: Uint8Array) => void,
-    reject: (error: GrpcError) => void,
-  ): void {
-    const stream = this.#session.request({
+  #openStream(method: string, timeoutMs: number, metadata: CallOptions['metadata']): ClientHttp2Stream {
+    return this.#session.request({
       ...this.commonMetadata,
       ...metadata,
       ':method': 'POST',
@@ -221,6 +215,16 @@ export class GrpcClient {
       te: 'trailers',
       'grpc-timeout': formatGrpcTimeout(timeoutMs),
     });
+  }
+
+  #startCall(
+    method: string,
+    message: Uint8Array,
+    { timeoutMs, signal, metadata, onSent }: CallOptions,
+    resolve: (response: Uint8Array) => void,
+    reject: (error: GrpcError) => void,
+  ): void {
+    const stream = this.#openStream(method, timeoutMs, metadata);
     const reader = new ResponseReader(method === RANGE_METHOD);
     let status: IncomingHttpHeaders | null = null;
     const release = this.#keepAlive.hold();
