@@ -296,11 +296,11 @@ describe('siblings', () => {
       expect([...cluster.readSiblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  it('a member does not start if its keys were written with different buckets (REG16)', () => {
-    const cluster = createCluster();
+  it('under rules version 4, a member does not start if its keys were written with different buckets (REG16)', () => {
+    const cluster = createCluster({ rulesVersion: 4 });
     cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'));
     const { log, boot } = cluster.member(1);
-    const withoutBuckets = new RegistersCluster(3);
+    const withoutBuckets = new RegistersCluster(3, { rulesVersion: 4 });
     withoutBuckets.crash(1);
     withoutBuckets.member(1).log = log;
     withoutBuckets.member(1).boot = boot;

@@ -21,7 +21,7 @@ describe('rules version 5 (REG27)', () => {
   it.each([{ ttlMs: 1_000 }, { copies: 2 }])(
     'is needed for %o, spreads to peers, and outlasts a restart',
     (options) => {
-      const cluster = new RegistersCluster(3);
+      const cluster = new RegistersCluster(3, { rulesVersion: 4 });
       expect(cluster.runAndGetOutcome(cluster.write(2, 'k', 'v', 'eventual', options))).toBe('NotApplied: NotUpgraded');
       cluster.step(1, { type: 'upgrade' });
       cluster.run(10 * SECOND);
@@ -31,7 +31,7 @@ describe('rules version 5 (REG27)', () => {
   );
 
   it('keeps earlier tokens valid across a change of buckets, and rejects those of another cluster', () => {
-    const cluster = new RegistersCluster(1, { cluster: 'one', buckets: CARTS });
+    const cluster = new RegistersCluster(1, { rulesVersion: 4, cluster: 'one', buckets: CARTS });
     const earlier = writeCausally(cluster);
     restartWith(cluster, 1, { rulesVersion: 5 });
     restartWith(cluster, 1, { buckets: [] });
@@ -41,7 +41,7 @@ describe('rules version 5 (REG27)', () => {
   });
 
   it('is not needed to exchange weak values with a peer that sends no checksums', () => {
-    const cluster = new RegistersCluster(2, { limits: { pageKeys: 1 } });
+    const cluster = new RegistersCluster(2, { rulesVersion: 4, limits: { pageKeys: 1 } });
     cluster.shouldDrop = (_, __, { type }) => type === 'sums' || type === 'weak';
     for (const id of [1, 2]) for (const key of 'abc') cluster.write(id, `${key}${id}`, 'v', 'weak');
     const message = { type: 'audit', collected: null, ranges: [] } as const;
