@@ -4,8 +4,12 @@
  */
 import { type FieldSerializer, json, map, SerializableState, varint } from '../consensus/codecs.ts';
 import type { RegistersContext } from './registers-context.ts';
+import { PAGE_BYTES, sizeOfVersion, type Version } from './version.ts';
 
 const MAX_UNSYNCED_PAGES = 3;
+/** A peer replaces the source if its page is this many times as full, as it is over a wider link. */
+const TAKEOVER_FACTOR = 2;
+const NO_SOURCE = { peer: 0, untilUs: 0, fullness: 0 };
 
 interface Pull {
   /** The number of its pages that are being logged. */
@@ -17,8 +21,8 @@ interface Pull {
 export class PullPacing extends SerializableState {
   readonly #context: RegistersContext;
   #pulls = new Map<number, Pull>();
-  /** The peer that has sent the last full page. It stays the only source unless it falls silent. */
-  #source = { peer: 0, untilUs: 0 };
+  /** The peer that is sending versions, and how full its last page was. It stays the only source unless it falls silent. */
+  #source = NO_SOURCE;
 
   constructor(context: RegistersContext) {
     super();
@@ -26,17 +30,20 @@ export class PullPacing extends SerializableState {
   }
 
   /** Returns whether to request the peer's next page now. */
-  onPage(peer: number, page: { versionCount: number; isLast: boolean; isLogged: boolean }): boolean {
+  onPage(peer: number, page: { versions: readonly Version[]; isLast: boolean; isLogged: boolean }): boolean {
     const { now, timing, limits } = this.#context;
     const pull = this.#pulls.get(peer) ?? { unsyncedPages: 0, waitsFor: null };
     this.#pulls.set(peer, pull);
     if (page.isLogged) pull.unsyncedPages++;
     pull.waitsFor = null;
     if (page.isLast) return false;
-    if (this.#source.peer !== peer && this.#source.untilUs > now.monotonicUs) pull.waitsFor = 'source';
+    const bytes = page.versions.reduce((sum, version) => sum + sizeOfVersion(version), 0);
+    const fullness = Math.min(1, Math.max(page.versions.length / limits.pageVersions, bytes / PAGE_BYTES));
+    const hasOtherSource = this.#source.peer !== peer && this.#source.untilUs > now.monotonicUs;
+    if (hasOtherSource && fullness <= TAKEOVER_FACTOR * this.#source.fullness) pull.waitsFor = 'source';
     else if (pull.unsyncedPages >= MAX_UNSYNCED_PAGES) pull.waitsFor = 'disk';
-    if (pull.waitsFor !== 'source' && page.versionCount >= limits.pageVersions / 2)
-      this.#source = { peer, untilUs: now.monotonicUs + timing.exchangeUs };
+    if (pull.waitsFor !== 'source' && fullness > 0)
+      this.#source = { peer, untilUs: now.monotonicUs + timing.exchangeUs, fullness };
     return pull.waitsFor === null;
   }
 
@@ -44,7 +51,7 @@ export class PullPacing extends SerializableState {
   onPageDurable(peer: number, isLast: boolean): number[] {
     const own = this.#pulls.get(peer);
     if (own !== undefined) own.unsyncedPages--;
-    if (isLast && this.#source.peer === peer) this.#source = { peer: 0, untilUs: 0 };
+    if (isLast && this.#source.peer === peer) this.#source = NO_SOURCE;
     const resumed = [...this.#pulls].filter(([id, { waitsFor }]) =>
       waitsFor === 'disk' ? id === peer : waitsFor === 'source' && isLast,
     );
