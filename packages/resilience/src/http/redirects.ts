@@ -5,6 +5,7 @@
  * every attempt in flight counts as possibly executed.
  */
 import { lastAttemptSerial } from '../base/attempt-serial.ts';
+import { getNodeModule } from '../base/node-modules.ts';
 import type { Outcome } from '../base/outcome.ts';
 import { isSafeMethod } from './client-errors.ts';
 
@@ -30,8 +31,7 @@ let redirectedAtSerial = -1;
  */
 export function observeRedirects(): void {
   if (channels !== undefined) return;
-  const { process } = globalThis as { process?: { getBuiltinModule?(name: string): DiagnosticsChannels | undefined } };
-  channels = process?.getBuiltinModule?.('node:diagnostics_channel') ?? null;
+  channels = getNodeModule<DiagnosticsChannels>('node:diagnostics_channel') ?? null;
   for (const name of ['undici:request:headers', 'http.client.response.finish']) channels?.subscribe(name, onResponse);
 }
 
