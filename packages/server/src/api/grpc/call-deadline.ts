@@ -9,6 +9,8 @@ export class CallDeadline {
   timeoutMs: number | null = null;
   /** Whether the call has been answered, has expired, or has lost its client. */
   hasEnded = false;
+  /** The part of the timeout that had passed before the request was read. */
+  unreadMs = 0;
   readonly #path: string;
   readonly #startedMs = performance.now();
   #timer: NodeJS.Timeout | undefined;
@@ -37,7 +39,14 @@ export class CallDeadline {
     const scheduler = findScheduler?.(this.#path, message);
     if (scheduler === undefined) return start();
     const timeoutMs = this.#startedMs + (this.timeoutMs ?? Number.POSITIVE_INFINITY) - performance.now();
-    scheduler.add(connection, { bytes: message.length, timeoutMs, state: this, start, reject });
+    scheduler.add(connection, {
+      bytes: message.length,
+      timeoutMs,
+      waitedMs: this.unreadMs,
+      state: this,
+      start,
+      reject,
+    });
   }
 
   /** Returns the call's duration in seconds. */

@@ -25,3 +25,21 @@ test('a connection with many open calls gets a tenth of the time slice', async (
   expect(slicesMs[0]).toBeCloseTo(5, 1);
   expect(slicesMs.at(-1)).toBeCloseTo(0.5, 1);
 });
+
+test('a connection measures its lag only once it has fallen behind with many open calls', async () => {
+  let servedCount = 0;
+  vi.spyOn(performance, 'now').mockImplementation(() => servedCount / 16);
+  const socket = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() }) as Socket;
+  const wasMeasuring: boolean[] = [];
+  await new Promise<void>((resolve) => {
+    new ServerConnection(socket, {
+      serve: ({ connection }) => {
+        wasMeasuring.push(connection.readLag.isMeasuring);
+        if (++servedCount === 1_000) resolve();
+      },
+    });
+    socket.push(Buffer.concat([PREFACE, settings(), ...Array.from({ length: 1_000 }, (_, i) => headers(2 * i + 1))]));
+  });
+  socket.destroy();
+  expect([wasMeasuring[500], wasMeasuring.at(-1)]).toEqual([false, true]);
+});

@@ -24,6 +24,7 @@ import {
   writeFrameHeader,
 } from './frames.ts';
 import { HeaderDecoder, MAX_HEADER_LIST_BYTES } from './hpack.ts';
+import { ReadLag } from './read-lag.ts';
 import { ServerStream, STREAM_WINDOW_BYTES } from './stream.ts';
 import { forEachTimeSliced, TIME_SLICE_MS } from './time-slice.ts';
 
@@ -78,6 +79,7 @@ export interface ConnectionOptions {
 export class ServerConnection extends EventEmitter<{ close: [] }> {
   readonly socket: Socket;
   destroyed = false;
+  readonly readLag = new ReadLag((onAcknowledged) => this.ping(onAcknowledged));
   readonly #serve: (stream: ServerStream) => void;
   readonly #maxStreams: number;
   readonly #splitter = new FrameSplitter((head, payload) => this.#onFrame(head, payload));
@@ -167,6 +169,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     if (this.#sliceUsedMs < sliceMs && this.#unsentBytes() <= MAX_UNSENT_BYTES) return;
     this.#isPaused = true;
     this.socket.pause();
+    if (this.#streams.size > MANY_STREAMS / 2 || this.readLag.isMeasuring) this.readLag.onBehind();
     if (offset < chunk.length) this.socket.unshift(chunk.subarray(offset));
     setImmediate(() => this.#resumeReading());
   }
