@@ -1,7 +1,7 @@
 /**
  * Finds the differences between members that anti-entropy misses. There are two kinds: weak (non-durable) versions are
  * not tracked by version vectors, and a damaged log may have lost versions. Members exchange the checksums of their
- * stripes (table.ts), and each sends its versions of the stripes that differ, at a limited rate.
+ * stripes (stripes.ts), and each sends its versions of the stripes that differ, at a limited rate.
  *
  * A version's *tag* is its timestamp. Its *dot* is its write ID, which is null for a weak version. `collected` and
  * `collectedThrough` are the highest tag among the tombstones that a member has garbage-collected.
@@ -11,7 +11,6 @@ import { HYBRID_TIME_ZERO } from '../clocks/index.ts';
 import { type FieldSerializer, json, map, SerializableState, varint } from '../consensus/codecs.ts';
 import { REPLACE_JOURNAL_ADVICE } from '../log/index.ts';
 import type { RegisterMessage } from './message.ts';
-import { sizeOfState, unpack } from './packing.ts';
 import { currentVersions } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
 import { compareTags, hasValue, type Tag, type Version } from './version.ts';
@@ -147,20 +146,17 @@ export class Audit extends SerializableState {
   #readRepairPage(kind: Kind, repair: Repair, maxBytes: number): Version[] {
     const { store, timing, limits } = this.#context;
     const limit = Math.min(limits.turnKeys, (VERSIONS_PER_SECOND[kind] * timing.retryUs) / 1_000_000);
+    const table = store[kind];
     const versions: Version[] = [];
     let sizeBytes = 0;
     for (let stripe = repair.stripes.at(-1); stripe !== undefined; stripe = repair.stripes.at(-1)) {
-      for (const { key, packed } of store[kind].stripeFrom(
-        stripe,
-        stripe === repair.stripe ? repair.key : '',
-        limits.turnKeys,
-      )) {
+      for (const slot of table.stripeFrom(stripe, stripe === repair.stripe ? repair.key : '', limits.turnKeys)) {
         if (versions.length >= limit || sizeBytes >= maxBytes) {
-          Object.assign(repair, { stripe, key });
+          Object.assign(repair, { stripe, key: table.getKey(slot) });
           return versions;
         }
-        versions.push(...currentVersions(unpack(packed)));
-        sizeBytes += sizeOfState(packed);
+        versions.push(...currentVersions(table.getState(slot)));
+        sizeBytes += table.getSizeBytes(slot);
       }
       repair.stripes.pop();
       repair.key = '';

@@ -1,19 +1,9 @@
 /** The versions that causal reads cannot see yet, because an earlier write of their origin or a dependency is missing. */
-import { defined } from '../base/assert.ts';
 import type { VectorClock } from '../clocks/index.ts';
-import { type PackedState, pack, sizeOfState, unpack } from './packing.ts';
-import { stateWithOnly } from './record.ts';
-import { compareCodeUnits, SortedList } from './sorted-list.ts';
+import { type Arena, compareCodeUnits, QUEUED } from './arena.ts';
+import { NONE } from './rows.ts';
+import { SortedIndex } from './sorted-index.ts';
 import { type Dot, dominatesOrEquals, type Version } from './version.ts';
-
-export interface QueuedVersion {
-  readonly sequence: number;
-  readonly packed: PackedState;
-}
-
-export function unpackQueued({ packed }: Pick<QueuedVersion, 'packed'>): Version {
-  return defined(unpack(packed).newest ?? undefined, 'a queued state holds one version');
-}
 
 /** Whether `vector` covers the version, or may cover it next. */
 export function isDeliverable({ dot, dependencies }: Version, vector: VectorClock): boolean {
@@ -22,64 +12,70 @@ export function isDeliverable({ dot, dependencies }: Version, vector: VectorCloc
   return dot.sequence <= count || (dot.sequence === count + 1 && dominatesOrEquals(vector, dependencies));
 }
 
+/** Holds rows of the arena, so a version that is also its key's newest one is not stored twice. */
 export class DeliveryQueue {
   size = 0;
   sizeBytes = 0;
-  /** In the order of origins. No list is empty. */
-  #byOrigin = new Map<string, SortedList<Pick<Dot, 'sequence'>, QueuedVersion>>();
+  readonly #arena: Arena;
+  /** The rows by sequence number, in the order of origins. No index is empty. */
+  #byOrigin = new Map<string, SortedIndex<null>>();
+
+  /** Begins with the versions that the arena marks as queued. */
+  constructor(arena: Arena) {
+    this.#arena = arena;
+    arena.scan(0, (row) => {
+      if (arena.getRoles(row) & QUEUED) this.add(row);
+      return true;
+    });
+  }
+
+  /** Returns the row of the queued version with this dot, or NONE. */
+  find({ origin, sequence }: Dot): number {
+    return sequence > this.lastSequence(origin) ? NONE : (this.#byOrigin.get(origin)?.find(sequence, null) ?? NONE);
+  }
 
   has(dot: Dot): boolean {
-    return this.#byOrigin.get(dot.origin)?.get(dot) !== undefined;
+    return this.find(dot) !== NONE;
   }
 
   lastSequence(origin: string): number {
-    return this.#byOrigin.get(origin)?.last?.sequence ?? 0;
+    const rows = this.#byOrigin.get(origin);
+    return rows === undefined ? 0 : this.#arena.getSequence(rows.last);
   }
 
-  /** Adds a durable version, in place of any other with the same dot. */
-  add(version: Version): void {
-    const dot = defined(version.dot ?? undefined, 'only durable versions are queued');
-    this.#remove(dot);
-    let entries = this.#byOrigin.get(dot.origin);
-    if (entries === undefined) {
-      entries = new SortedList(
-        () => 0,
-        ({ sequence }) => sequence,
-      );
-      this.#byOrigin = new Map([...this.#byOrigin.set(dot.origin, entries)].sort(([a], [b]) => compareCodeUnits(a, b)));
+  /** No other version with the same dot may be queued. */
+  add(row: number): void {
+    const origin = this.#arena.getOrigin(row);
+    let rows = this.#byOrigin.get(origin);
+    if (rows === undefined) {
+      rows = new SortedIndex(() => 0);
+      this.#byOrigin = new Map([...this.#byOrigin.set(origin, rows)].sort(([a], [b]) => compareCodeUnits(a, b)));
     }
-    const entry = { sequence: dot.sequence, packed: pack(stateWithOnly(version)) };
-    entries.add(entry);
-    this.#account(entry, 1);
+    rows.add(this.#arena.getSequence(row), null, row);
+    this.#account(row, 1);
+    this.#arena.grant(row, QUEUED);
   }
 
-  /** Removes and returns a deliverable version. Only the first version of each origin can be one. */
-  takeDeliverable(vector: VectorClock): Version | null {
+  /** Returns the row of a deliverable version, or NONE. Only the first version of each origin can be one. */
+  findDeliverable(vector: VectorClock): number {
     for (const [origin, { first }] of this.#byOrigin) {
-      if (first === undefined || first.sequence > vector.get(origin) + 1) continue;
-      const version = unpackQueued(first);
-      if (!isDeliverable(version, vector)) continue;
-      this.#remove({ origin, sequence: first.sequence });
-      return version;
+      const lead = this.#arena.getSequence(first) - vector.get(origin);
+      if (lead <= 0 || (lead === 1 && isDeliverable(this.#arena.decode(first), vector))) return first;
     }
-    return null;
+    return NONE;
   }
 
-  toArray(): QueuedVersion[] {
-    return ([] as QueuedVersion[]).concat(...Array.from(this.#byOrigin.values(), (entries) => entries.toArray()));
+  remove(row: number): void {
+    const origin = this.#arena.getOrigin(row);
+    const rows = this.#byOrigin.get(origin) as SortedIndex<null>;
+    rows.delete(this.#arena.getSequence(row), null);
+    if (rows.size === 0) this.#byOrigin.delete(origin);
+    this.#account(row, -1);
+    this.#arena.revoke(row, QUEUED);
   }
 
-  #remove(dot: Dot): void {
-    const entries = this.#byOrigin.get(dot.origin);
-    const entry = entries?.get(dot);
-    if (entries === undefined || entry === undefined) return;
-    entries.delete(entry);
-    if (entries.size === 0) this.#byOrigin.delete(dot.origin);
-    this.#account(entry, -1);
-  }
-
-  #account({ packed }: QueuedVersion, sign: 1 | -1): void {
+  #account(row: number, sign: 1 | -1): void {
     this.size += sign;
-    this.sizeBytes += sign * sizeOfState(packed);
+    this.sizeBytes += sign * this.#arena.getSizeBytes(row);
   }
 }

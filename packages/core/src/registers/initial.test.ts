@@ -37,6 +37,13 @@ describe('initial values', () => {
     expect(readValue(cluster, 1, 'a')).toBe('one');
   });
 
+  it('are stored under the key that the log holds, if theirs has a lone surrogate', () => {
+    const cluster = createCluster({ initial: new Map([['a\ud83d', utf8('one')]]) });
+    cluster.write(1, 'a\ufffd', 'two', 'eventual');
+    cluster.run(SECOND);
+    expect([readValue(cluster, 1, 'a\ufffd'), cluster.replica(1).status().records]).toEqual(['two', 1]);
+  });
+
   it('are overwritten by any write, even a weak one or one from a member with clock skew (REG17)', () => {
     const cluster = createCluster();
     cluster.write(1, 'a', 'weak', 'weak');

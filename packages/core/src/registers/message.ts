@@ -7,7 +7,7 @@ import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import type { HybridTime, VectorClock } from '../clocks/index.ts';
 import { bool, list, messages, oneOf, orNull, pair, record, string, u32, varint } from '../consensus/codecs.ts';
 import { MAX_LIST_LENGTH } from '../consensus/entry-codec.ts';
-import { STRIPE_COUNT } from './table.ts';
+import { STRIPE_COUNT } from './stripes.ts';
 import { HYBRID_TIME, TAG, type Tag, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
 
 /**

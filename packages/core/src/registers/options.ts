@@ -64,6 +64,8 @@ export interface RegisterLimits {
   readonly siblings: number;
   /** Maximum number of keys that a scan or a background task visits before it yields. Default: 1,024. */
   readonly turnKeys?: number;
+  /** The size of the pages of memory that hold versions. At least 64. Default: 64 KiB. */
+  readonly arenaPageBytes?: number;
 }
 
 export const DEFAULT_TURN_KEYS = 1_024;

@@ -19,6 +19,7 @@ import { NEGLIGIBLE_BYTES } from '../consensus/congestion-window.ts';
 import { initialMembership, type Membership } from '../consensus/epochs.ts';
 import type { WriteSequenceNumber } from '../consensus/replica.ts';
 import { REPLACE_JOURNAL_ADVICE } from '../log/index.ts';
+import { detach } from './arena.ts';
 import { laterTime } from './causal-context.ts';
 import { ClockSkewMonitor, type ClockState } from './clock-skew-monitor.ts';
 import type { ClockReadings, RegisterOutbox } from './effects.ts';
@@ -37,7 +38,6 @@ import {
   type RegistersOptions,
   type RegisterTiming,
 } from './options.ts';
-import { detach } from './packing.ts';
 import { type InitialRecord, initialRecord, REGISTER_RECORD, type RegisterRecord } from './record.ts';
 import type { FailureCode, RegisterOutcome } from './request.ts';
 import { REGISTER_RULES, type RegisterRules } from './rules.ts';
@@ -132,7 +132,7 @@ export class RegistersContext extends SerializableState {
   /** Identifies this member and its data directory in write IDs (dots). */
   readonly origin: string;
   readonly timing: RegisterTiming;
-  readonly limits: Required<RegisterLimits>;
+  readonly limits: RegisterLimits & { readonly turnKeys: number };
   /** The protocol's decisions, which tests replace to inject bugs. */
   readonly rules: RegisterRules;
   readonly waitsForJoin: boolean;
@@ -195,7 +195,7 @@ export class RegistersContext extends SerializableState {
     this.#initialRecord = initialRecord(options.initial ?? new Map(), keepsSiblings);
     this.#maxDriftMs = options.maxDriftMs ?? MAX_DRIFT_MS;
     this.#outbox = outbox;
-    this.store = new Store(this.rules, { turnKeys: this.limits.turnKeys, keepsSiblings });
+    this.store = new Store(this.rules, { ...this.limits, keepsSiblings });
     this.clockSkew = new ClockSkewMonitor({ majority: majoritySize(this.voters), maxDriftMs: this.#maxDriftMs });
     this.liveness = new Liveness(this.timing);
     this.#clock = this.#newClock();

@@ -28,3 +28,7 @@ test.each<[name: string, max: number, requestOf: (size: number) => RegisterReque
 ])('the limit on the %s is %i', (_, max, buildRequest) => {
   expect([max, max + 1].map((size) => isInvalid(buildRequest(size)))).toEqual([false, true]);
 });
+
+test('a key with a lone surrogate is invalid, because it would be stored as another key', () => {
+  expect(['a\ud83d', '\ude00a', '😀'].map((key) => isInvalid({ ...WRITE, key }))).toEqual([true, true, false]);
+});

@@ -7,7 +7,15 @@ import { bytes, json, messages, oneOf, orNull, string, varint } from '../consens
 import type { Codec } from '../consensus/replica.ts';
 import { MAX_CONTEXT_BYTES } from './causal-context.ts';
 import { type Bucket, majoritySize } from './options.ts';
-import { isAcceptableTime, MAX_KEY_BYTES, MAX_VALUE_BYTES, type Sibling, TAG, type Tag } from './version.ts';
+import {
+  isAcceptableTime,
+  MAX_KEY_BYTES,
+  MAX_VALUE_BYTES,
+  type Sibling,
+  TAG,
+  type Tag,
+  toStoredKey,
+} from './version.ts';
 
 /** The consistency levels, from weakest to strongest. */
 export const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
@@ -294,6 +302,7 @@ export function checkRequest(
 ): FailureCode | null {
   const keyOrPrefix = request.type === 'range' ? request.prefix : request.key;
   if (isKeyTooLong(keyOrPrefix) || !isValidTimeout(request.timeoutUs)) return 'InvalidRequest';
+  if (request.type !== 'range' && toStoredKey(request.key) !== request.key) return 'InvalidRequest';
   if (findWriteOptionsProblem(request, buckets.voters.length) !== null) return 'InvalidRequest';
   switch (request.type) {
     case 'writeSibling':

@@ -9,8 +9,8 @@
 import { PolderError } from '../base/error.ts';
 import { DottedVersionVectorSet, HYBRID_TIME_ZERO, VectorClock } from '../clocks/index.ts';
 import { type FieldSerializer, mapBy, SerializableState } from '../consensus/codecs.ts';
+import { detach } from './arena.ts';
 import { type CausalContext, laterTime } from './causal-context.ts';
-import { detach } from './packing.ts';
 import type { RegistersContext } from './registers-context.ts';
 import type { FailureCode } from './request.ts';
 import {
@@ -42,7 +42,7 @@ export function addSiblingVersion(versions: Siblings, version: Version): Sibling
 }
 
 /** If two versions have the same history, the later tag wins, so that every member keeps the same version. */
-function isSubsumedBy({ siblings, tag }: Version, other: Version): boolean {
+export function isSubsumedBy({ siblings, tag }: Version, other: Version): boolean {
   if (siblings === null || other.siblings?.includes(siblings) !== true) return false;
   return !siblings.includes(other.siblings) || compareTags(tag, other.tag) <= 0;
 }

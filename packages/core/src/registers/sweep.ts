@@ -6,14 +6,19 @@ import { VectorClock } from '../clocks/index.ts';
 import { bool, type FieldSerializer, json, orNull, record, SerializableState, varint } from '../consensus/codecs.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
 import { EMPTY_CAUSAL_CONTEXT } from './causal-context.ts';
-import { sizeOfState } from './packing.ts';
 import type { CollectedTombstone, RegisterRecord } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
 import { contextAfterRead, type SiblingWriter, siblingsDeadlineMs } from './siblings.ts';
-import type { DuePosition, Slot } from './table.ts';
+import { TOMBSTONE_DUE_MS } from './table.ts';
 import { covers, dominatesOrEquals, isExpired, PAGE_BYTES, VECTOR_CLOCK, type Version } from './version.ts';
 
-const FIRST: DuePosition = { dueMs: 0, key: '' };
+/** A place in a table's index by due time. */
+interface DuePosition {
+  readonly dueMs: number;
+  readonly changedAt: number;
+}
+
+const FIRST: DuePosition = { dueMs: 0, changedAt: 0 };
 const VECTOR_BOUNDS = orNull(record({ seenByAll: VECTOR_CLOCK, seenByAny: VECTOR_CLOCK }));
 
 export class Sweep extends SerializableState {
@@ -65,13 +70,11 @@ export class Sweep extends SerializableState {
   tick(): void {
     if (this.deadlineUs() > this.#context.now.monotonicUs) return;
     if (this.#isBetweenPasses) this.#beginPass();
-    const versions = this.#takeSlice('weak', this.#context.now.wallMs).flatMap(({ key }) => this.#expireWeak(key));
+    const versions = this.#takeSlice('weak', this.#context.now.wallMs).flatMap((key) => this.#expireWeak(key));
     const tombstones: CollectedTombstone[] = [];
-    for (const slot of this.#takeSlice('durable', this.#horizonMs)) {
-      const isUnsettledTombstone = slot.dueMs === 0 && slot.sequence > 0 && !covers(this.#settled, slot);
-      if (isUnsettledTombstone) continue;
-      tombstones.push(...this.#collect(slot.key));
-      versions.push(...this.#expireSiblings(slot.key));
+    for (const key of this.#takeSlice('durable', this.#horizonMs)) {
+      tombstones.push(...this.#collect(key));
+      versions.push(...this.#expireSiblings(key));
     }
     // The peers fetch these versions with their next pull.
     if (versions.length > 0) this.#log({ type: 'install', versions, vector: null });
@@ -106,23 +109,34 @@ export class Sweep extends SerializableState {
     return candidate?.seenByAll ?? this.#settled;
   }
 
-  /** Returns the next slots that are due by `untilMs`. */
-  #takeSlice(kind: 'durable' | 'weak', untilMs: number): Slot[] {
+  /** Returns the next keys that are due by `untilMs`. */
+  #takeSlice(kind: 'durable' | 'weak', untilMs: number): string[] {
     const { store, limits } = this.#context;
+    const table = store[kind];
     const position = this.#positions[kind];
     this.#positions[kind] = null;
-    const slots: Slot[] = [];
+    const keys: string[] = [];
+    let count = 0;
     let sizeBytes = 0;
-    for (const slot of position === null ? [] : store[kind].due.from(position, limits.turnKeys)) {
-      if ((slot.dueMs ?? 0) > untilMs) break;
-      if (slots.length >= limits.turnKeys / 2 || sizeBytes >= PAGE_BYTES) {
-        this.#positions[kind] = { dueMs: slot.dueMs, key: slot.key };
+    for (const slot of position === null ? [] : table.due.from(position.dueMs, position.changedAt, limits.turnKeys)) {
+      const dueMs = table.getDueMs(slot);
+      if (dueMs > untilMs) break;
+      if (count++ >= limits.turnKeys / 2 || sizeBytes >= PAGE_BYTES) {
+        this.#positions[kind] = { dueMs, changedAt: table.getChangedAt(slot) };
         break;
       }
-      slots.push(slot);
-      sizeBytes += sizeOfState(slot.packed);
+      if (kind === 'weak' || !this.#isUnsettledTombstone(slot)) keys.push(table.getKey(slot));
+      sizeBytes += table.getSizeBytes(slot);
     }
-    return slots;
+    return keys;
+  }
+
+  /** Decodes nothing, because each pass meets every tombstone again until it is settled. */
+  #isUnsettledTombstone(slot: number): boolean {
+    const { durable } = this.#context.store;
+    if (durable.getDueMs(slot) !== TOMBSTONE_DUE_MS) return false;
+    const rows = durable.listCurrentRows(slot);
+    return rows.length === 1 && !covers(this.#settled, durable.arena.getDot(rows[0] as number));
   }
 
   /**
@@ -133,7 +147,7 @@ export class Sweep extends SerializableState {
     const { store, counters, clockState } = this.#context;
     const weak = store.weak.get(key).newest;
     if (weak === null || clockState === 'ahead') return [];
-    if (weak.value === null || store.durable.slot(key) !== undefined) return [this.#context.makeDurable(weak)];
+    if (weak.value === null || store.durable.has(key)) return [this.#context.makeDurable(weak)];
     store.dropWeak(weak);
     counters.expired++;
     return [];

@@ -73,6 +73,11 @@ export interface Version {
   readonly isFromMajority?: true;
 }
 
+/** Returns a key as it is after encoding. UTF-8 cannot store a lone surrogate. */
+export function toStoredKey(key: string): string {
+  return key.replace(/\p{Surrogate}/gu, '\ufffd');
+}
+
 /** Returns false for a tombstone, also one of a key with siblings. */
 export function hasValue({ value, siblings }: Version): boolean {
   return siblings === null ? value !== null : siblings.values().length > 0;

@@ -12,7 +12,7 @@ import { INITIAL_DATA, levels, SIBLINGS_PREFIX } from './workload.ts';
 
 /** Low limits, such as small pages and few read attempts, so that a run hits them within seconds. */
 const SMALL_LIMITS: RegistersSimulationOptions = {
-  limits: { rounds: 3, pageVersions: 20, hints: 40, siblings: 6, pageKeys: 1, turnKeys: 6 },
+  limits: { rounds: 3, pageVersions: 20, hints: 40, siblings: 6, pageKeys: 1, turnKeys: 6, arenaPageBytes: 256 },
   buckets: [{ prefix: SIBLINGS_PREFIX, admits: 'siblings' }],
   initial: new Map([...INITIAL_DATA].map(([key, v]) => [key, utf8(JSON.stringify(v))])),
 };
