@@ -188,6 +188,7 @@ describe('the memory of versions', () => {
     install(store, ...tombstones);
     apply(store, { type: 'collect', tombstones });
     expect([store.keyCount, store.liveBytes, store.memoryBytes, store.durable.arena.pageCount]).toEqual([0, 0, 0, 1]);
+    expect(store.durable.arena.rows.memoryBytes).toBe(32 * 1_024);
   });
 
   it('holds a queued version once, also after a checkpoint that lists it twice', () => {

@@ -1,62 +1,61 @@
 /** Finds the slots of keys by hash. Keys are spread over stripes, whose running checksums the audit compares. */
+import { NONE } from './rows.ts';
 import { SortedIndex } from './sorted-index.ts';
 import type { Tag } from './version.ts';
 
 /** Members compare stripes by number, so this count and both hash functions are part of the protocol. */
 export const STRIPE_COUNT = 4_096;
-const HASHES_PER_STRIPE = 2 ** 30 / STRIPE_COUNT;
+
+interface Stripe {
+  /** Ordered by hash and then by key. Anybody can choose keys with equal hashes, which would make a hash table slow. */
+  readonly slots: SortedIndex<string>;
+  checksum: number;
+}
 
 export class Stripes {
-  /** Ordered by stripe, hash and key. Anybody can choose keys with equal hashes, which would make a hash table slow. */
-  readonly #slots: SortedIndex<string>;
+  readonly #compareKey: (slot: number, key: string) => number;
   /** No stripe is empty. */
-  readonly #totals = new Map<number, { keyCount: number; checksum: number }>();
+  readonly #stripes = new Map<number, Stripe>();
 
   constructor(compareKey: (slot: number, key: string) => number) {
-    this.#slots = new SortedIndex(compareKey);
+    this.#compareKey = compareKey;
   }
 
   /** Returns the key's slot, or NONE. */
   find(keyHash: number, key: string): number {
-    return this.#slots.find(getRank(keyHash % STRIPE_COUNT, keyHash), key);
+    return this.#stripes.get(keyHash % STRIPE_COUNT)?.slots.find(keyHash, key) ?? NONE;
   }
 
   add(keyHash: number, key: string, slot: number): void {
-    const stripe = keyHash % STRIPE_COUNT;
-    this.#slots.add(getRank(stripe, keyHash), key, slot);
-    const totals = this.#totals.get(stripe);
-    if (totals === undefined) this.#totals.set(stripe, { keyCount: 1, checksum: 0 });
-    else totals.keyCount++;
+    let stripe = this.#stripes.get(keyHash % STRIPE_COUNT);
+    if (stripe === undefined) {
+      stripe = { slots: new SortedIndex(this.#compareKey), checksum: 0 };
+      this.#stripes.set(keyHash % STRIPE_COUNT, stripe);
+    }
+    stripe.slots.add(keyHash, key, slot);
   }
 
   delete(keyHash: number, key: string): void {
-    const stripe = keyHash % STRIPE_COUNT;
-    this.#slots.delete(getRank(stripe, keyHash), key);
-    const totals = this.#totals.get(stripe);
-    if (totals !== undefined && --totals.keyCount === 0) this.#totals.delete(stripe);
+    const { slots } = this.#stripes.get(keyHash % STRIPE_COUNT) as Stripe;
+    slots.delete(keyHash, key);
+    if (slots.size === 0) this.#stripes.delete(keyHash % STRIPE_COUNT);
   }
 
-  /** Adds a checksum to the key's stripe, or takes it out. */
+  /** Adds the checksum of a stored key to its stripe, or takes it out. */
   toggle(keyHash: number, checksum: number): void {
-    const totals = this.#totals.get(keyHash % STRIPE_COUNT);
-    if (totals !== undefined) totals.checksum ^= checksum;
+    (this.#stripes.get(keyHash % STRIPE_COUNT) as Stripe).checksum ^= checksum;
   }
 
   /** Returns the number and checksum of each stripe that has keys, in ascending order. */
   checksums(): [stripe: number, checksum: number][] {
-    return Array.from(this.#totals, ([stripe, { checksum }]): [number, number] => [stripe, checksum]).sort(
+    return Array.from(this.#stripes, ([index, { checksum }]): [number, number] => [index, checksum]).sort(
       (a, b) => a[0] - b[0],
     );
   }
 
-  /** Yields the slots from a key of a stripe on, and then those of the later stripes. The empty key comes first. */
-  from(stripe: number, key: string, maxKeys: number): Generator<number> {
-    return this.#slots.from(getRank(stripe, hashKey(key)), key, maxKeys);
+  from(index: number, key: string, maxKeys: number): Iterable<number> {
+    return this.#stripes.get(index)?.slots.from(hashKey(key), key, maxKeys) ?? [];
   }
-}
-
-function getRank(stripe: number, keyHash: number): number {
-  return stripe * HASHES_PER_STRIPE + Math.floor(keyHash / STRIPE_COUNT);
 }
 
 /** One step of a multiplicative hash. It uses the low 32 bits of `value`. */

@@ -5,11 +5,12 @@
  */
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { Arena, CURRENT, NEXT, SLOT, VISIBLE } from './arena.ts';
+import { KeyOrder } from './key-order.ts';
 import { EMPTY_KEY_STATE, type KeyState } from './record.ts';
 import { NONE, Rows } from './rows.ts';
 import { isSubsumedBy, siblingsDeadlineMs } from './siblings.ts';
 import { SortedIndex } from './sorted-index.ts';
-import { hashKey, hashTag, STRIPE_COUNT, Stripes } from './stripes.ts';
+import { hashKey, hashTag, Stripes } from './stripes.ts';
 import { hasValue, type Tag, type Version } from './version.ts';
 
 /** A version is in the table while it has one of these roles. */
@@ -45,7 +46,7 @@ export class Table {
   readonly #slots = new Rows();
   readonly #compareKey = (slot: number, key: string): number => this.arena.compareKey(this.getFirstRow(slot), key);
   readonly #stripes = new Stripes(this.#compareKey);
-  readonly #slotsByKey = new SortedIndex(this.#compareKey);
+  readonly #slotsByKey = new KeyOrder((slot) => this.getKey(slot), this.#compareKey);
   /** The keys whose values are all of the kind (plain or siblings) that their bucket does not serve. */
   readonly #mismatchedSlots = new SortedIndex(this.#compareKey);
   #versionBytes = 0;
@@ -107,7 +108,7 @@ export class Table {
 
   /** Yields the keys from `first` on, in order. The caller stops at the key after `maxKeys`. */
   *keysFrom(first: string, maxKeys: number): Generator<string> {
-    for (const slot of this.#slotsByKey.from(0, first, maxKeys)) yield this.getKey(slot);
+    for (const slot of this.#slotsByKey.from(first, maxKeys)) yield this.getKey(slot);
   }
 
   isMismatched(key: string): boolean {
@@ -125,11 +126,8 @@ export class Table {
   }
 
   /** Yields the slots of a stripe from `key` on. The empty key comes first. */
-  *stripeFrom(stripe: number, key: string, maxKeys: number): Generator<number> {
-    for (const slot of this.#stripes.from(stripe, key, maxKeys)) {
-      if (this.#slots.getInt(slot, KEY_HASH) % STRIPE_COUNT !== stripe) return;
-      yield slot;
-    }
+  stripeFrom(stripe: number, key: string, maxKeys: number): Iterable<number> {
+    return this.#stripes.from(stripe, key, maxKeys);
   }
 
   // ── reading by slot ───────────────────────────────────────────────────────────────────────────────────────
@@ -356,7 +354,7 @@ export class Table {
     this.#slots.setInt(slot, FIRST_ROW, firstRow);
     this.#slots.setInt(slot, CHECKSUM, 0);
     this.#stripes.add(keyHash, key, slot);
-    this.#slotsByKey.add(0, key, slot);
+    this.#slotsByKey.add(key, slot);
     this.#remember(key, slot);
     return slot;
   }
@@ -365,7 +363,7 @@ export class Table {
   #unindexKey(slot: number, key: string): void {
     this.#setChecksum(slot, 0);
     this.#stripes.delete(this.#slots.getInt(slot, KEY_HASH), key);
-    this.#slotsByKey.delete(0, key);
+    this.#slotsByKey.delete(key);
     this.#mismatchedSlots.delete(0, key);
     this.#remember(key, NONE);
   }

@@ -1,0 +1,42 @@
+import { expect, it } from 'vitest';
+import { createSeededRandom } from '../verification/simulation/world/disk.test-support.ts';
+import { compareCodeUnits } from './arena.ts';
+import { KeyOrder } from './key-order.ts';
+
+const ALPHABET = ['a', 'b', '\0', 'þ', 'ÿ', 'Ā', '\uffee', '😀'];
+
+function setUp(keys: readonly string[]) {
+  const reads = { count: 0 };
+  const getKey = (slot: number) => (reads.count++, keys[slot] as string);
+  return { reads, order: new KeyOrder(getKey, (slot, key) => compareCodeUnits(getKey(slot), key)) };
+}
+
+it.each([1, 2, 3])('keys stay in the order of their code units while ranges split and merge (seed %i)', (seed) => {
+  const below = createSeededRandom(seed, 1);
+  const draw = () =>
+    ['', 'session/', 'session/user/'][below(3)] + Array.from({ length: below(12) }, () => ALPHABET[below(8)]).join('');
+  const keys = [...new Set(Array.from({ length: 8_000 }, draw))];
+  const { order } = setUp(keys);
+  const present = new Set<number>();
+  for (const percent of [100, 50, 3, 80, 0]) {
+    for (const [slot, key] of keys.entries()) {
+      const isWanted = below(100) < percent;
+      if (isWanted && !present.has(slot)) order.add(key, slot);
+      if (!isWanted && present.delete(slot)) order.delete(key);
+      if (isWanted) present.add(slot);
+    }
+    const sorted = [...present].map((slot) => keys[slot] as string).sort();
+    for (const first of ['', draw(), draw(), draw()])
+      expect([...order.from(first, order.size)].map((slot) => keys[slot])).toEqual(
+        sorted.filter((key) => key >= first),
+      );
+  }
+});
+
+it('adding random keys with a long common prefix reads only a few other keys each', () => {
+  const below = createSeededRandom(1, 1);
+  const keys = [...new Set(Array.from({ length: 50_000 }, () => `tenant/eu/session/${below(1e9)}`))];
+  const { order, reads } = setUp(keys);
+  for (const [slot, key] of keys.entries()) order.add(key, slot);
+  expect(reads.count / keys.length).toBeLessThan(4);
+});

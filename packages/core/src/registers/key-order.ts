@@ -1,0 +1,113 @@
+/**
+ * The slots of a table in the order of their keys. Reading a key from the arena costs several cache misses, so a search
+ * compares ranks instead. Neighbouring keys tend to begin alike, so the keys are divided into ranges, and a rank is made
+ * of the characters after the prefix that all keys of a range share (prefix truncation, as in B-trees).
+ */
+import { assert } from '../base/assert.ts';
+import { SortedIndex } from './sorted-index.ts';
+
+const MAX_RANGE_KEYS = 1_024;
+const RANK_UNITS = 6;
+/** A digit of a rank is a code unit plus one, or 0 after the key's end. All larger units share the highest digit. */
+const MAX_DIGIT = 256;
+
+interface Range {
+  /** The range holds the keys from this bound up to the bound of the next range. */
+  readonly bound: string;
+  /** The length of the common prefix of both bounds. */
+  readonly prefixLength: number;
+  readonly slots: SortedIndex<string>;
+}
+
+export class KeyOrder {
+  size = 0;
+  readonly #getKey: (slot: number) => string;
+  readonly #compareKey: (slot: number, key: string) => number;
+  readonly #ranges: Range[];
+
+  constructor(getKey: (slot: number) => string, compareKey: (slot: number, key: string) => number) {
+    this.#getKey = getKey;
+    this.#compareKey = compareKey;
+    this.#ranges = [this.#createRange('', '', [], [])];
+  }
+
+  add(key: string, slot: number): void {
+    const index = this.#findRange(key);
+    const { slots, prefixLength } = this.#ranges[index] as Range;
+    slots.add(getRank(key, prefixLength), key, slot);
+    this.size++;
+    if (slots.size > MAX_RANGE_KEYS) this.#rebuild(index, 1);
+  }
+
+  /** The key must be in the set. */
+  delete(key: string): void {
+    const index = this.#findRange(key);
+    const { slots, prefixLength } = this.#ranges[index] as Range;
+    slots.delete(getRank(key, prefixLength), key);
+    this.size--;
+    const fitsWith = (neighbour: number): boolean =>
+      (this.#ranges[neighbour]?.slots.size ?? MAX_RANGE_KEYS) + slots.size <= MAX_RANGE_KEYS / 4;
+    if (index > 0 && fitsWith(index - 1)) this.#rebuild(index - 1, 2);
+    else if (fitsWith(index + 1)) this.#rebuild(index, 2);
+  }
+
+  /** Like `SortedIndex.from`. */
+  *from(first: string, maxKeys: number): Generator<number> {
+    let count = 0;
+    for (let index = this.#findRange(first); index < this.#ranges.length; index++) {
+      const { slots, prefixLength, bound } = this.#ranges[index] as Range;
+      const start = first > bound ? first : bound;
+      for (const slot of slots.from(getRank(start, prefixLength), start, slots.size)) {
+        assert(count++ <= maxKeys, 'REG23: a scan visits a bounded number of keys');
+        yield slot;
+      }
+    }
+  }
+
+  /** Replaces neighbouring ranges by one, or by two halves if they have too many keys. */
+  #rebuild(index: number, rangeCount: number): void {
+    const ranges = this.#ranges.slice(index, index + rangeCount);
+    const slots = ranges.flatMap((range) => [...range.slots.from(-1, '', range.slots.size)]);
+    const keys = slots.map(this.#getKey);
+    const { bound } = ranges[0] as Range;
+    const nextBound = this.#ranges[index + rangeCount]?.bound ?? '';
+    const half = slots.length > MAX_RANGE_KEYS ? slots.length >> 1 : slots.length;
+    const rebuilt = [this.#createRange(bound, keys[half] ?? nextBound, keys.slice(0, half), slots)];
+    if (half < slots.length)
+      rebuilt.push(this.#createRange(keys[half] as string, nextBound, keys.slice(half), slots.slice(half)));
+    this.#ranges.splice(index, rangeCount, ...rebuilt);
+  }
+
+  /** The last range has the empty string as its `nextBound`. */
+  #createRange(bound: string, nextBound: string, keys: readonly string[], slots: readonly number[]): Range {
+    let prefixLength = 0;
+    while (prefixLength < bound.length && bound[prefixLength] === nextBound[prefixLength]) prefixLength++;
+    const range = { bound, prefixLength, slots: new SortedIndex(this.#compareKey) };
+    for (const [i, key] of keys.entries()) range.slots.add(getRank(key, prefixLength), key, slots[i] as number);
+    return range;
+  }
+
+  #findRange(key: string): number {
+    let low = 1;
+    let high = this.#ranges.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#ranges[middle] as Range).bound <= key) low = middle + 1;
+      else high = middle;
+    }
+    return low - 1;
+  }
+}
+
+/** A higher key never has a lower rank than another one with the same prefix. */
+function getRank(key: string, prefixLength: number): number {
+  let rank = 0;
+  let end = key.length;
+  for (let i = prefixLength; i < prefixLength + RANK_UNITS; i++) {
+    const digit = i < end ? Math.min(key.charCodeAt(i) + 1, MAX_DIGIT) : 0;
+    // The highest digit stands for many units, so what follows it says nothing about the order.
+    if (digit === MAX_DIGIT) end = i;
+    rank = rank * (MAX_DIGIT + 1) + digit;
+  }
+  return rank;
+}
