@@ -8,6 +8,7 @@
 import { assert } from '../base/assert.ts';
 import { type ByteWriter, encodeShortLived } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
+import { PolderError } from '../base/error.ts';
 
 const SEGMENT_MAGIC = 0x474c4f50; // 'POLG'
 const BATCH_MAGIC = 0x54424f50; // 'POBT'
@@ -169,6 +170,15 @@ export function endsEarly(bytes: Uint8Array, segment: number, offset: number): b
   const corrected = new Uint8Array(bytes.subarray(offset));
   new DataView(corrected.buffer).setUint32(8, payloadBytes, true);
   return crc32c(corrected, 8) !== header.getUint32(4, true);
+}
+
+export function corruptLogError(segment: number, offset: number, problem: string): PolderError {
+  assert(segment > 0 && offset >= 0, 'the position of the corruption is valid');
+  return new PolderError(
+    'CorruptLog',
+    `${segmentName(segment)} at byte ${offset} ${problem}. The log is not used, because acknowledged writes could ` +
+      'be lost.',
+  );
 }
 
 function isBefore(a: Position, b: Position): boolean {

@@ -11,7 +11,6 @@ import { PolderError } from '../base/error.ts';
 import { type FieldSerializer, list, oneOf, SerializableState } from '../consensus/codecs.ts';
 import type { Codec, RecoveredState, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { DiskResult, World } from '../world/world.ts';
-import type { EncodedEntries } from './encoded-entries.ts';
 import type { LogRules } from './format.ts';
 import { Journal, type RecoveryOptions } from './journal.ts';
 
@@ -70,9 +69,9 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Serial
       ...(segmentBytes === undefined ? {} : { segmentBytes }),
       ...(logRules === undefined ? {} : { rules: logRules }),
       onTruncate: onWarning,
-      onOpen: (recovered, encodedEntries) => {
+      onOpen: (recovered) => {
         this.phase = 'running';
-        this.onOpen(recovered, encodedEntries);
+        this.onOpen(recovered);
       },
       onDurable: (writeSequence) => this.step({ type: 'persisted', mark: writeSequence }),
     });
@@ -104,7 +103,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Serial
   }
 
   /** Called once the log has been read. Starts the replica from the recovered records. */
-  protected abstract onOpen(recovered: RecoveredState, encodedEntries: EncodedEntries | null): void;
+  protected abstract onOpen(recovered: RecoveredState): void;
   protected abstract step(event: Event | CommonEvent): void;
   /** Returns the event for a frame, or null to ignore it. Throws a `PolderError` if the frame is malformed. */
   protected abstract decode(from: number, reader: ByteReader): Event | null;

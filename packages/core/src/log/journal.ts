@@ -15,7 +15,7 @@ import {
 } from '../consensus/codecs.ts';
 import type { LogRecord, RecoveredState, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult, Network, World } from '../world/world.ts';
-import type { EncodedEntries } from './encoded-entries.ts';
+import type { EntryGroup } from './entry-reader.ts';
 import type { LogRules } from './format.ts';
 import { Log, type LogOptions } from './log.ts';
 import { logRecordCodec } from './records.ts';
@@ -25,7 +25,7 @@ export const REPLACE_JOURNAL_ADVICE =
   'Stop the member, keep a copy of the log\'s directory ("registers" in the data directory), and check the disk. Then delete ' +
   'that directory and start the member. It fetches the data from the other members.';
 
-export type RecoveryOptions = Pick<LogOptions, 'marksSuspect' | 'keepsEntriesEncoded'>;
+export type RecoveryOptions = Pick<LogOptions, 'marksSuspect' | 'getEntryGroup'>;
 
 export interface JournalOptions extends RecoveryOptions, Pick<LogOptions, 'onTruncate'> {
   readonly world: World;
@@ -33,7 +33,7 @@ export interface JournalOptions extends RecoveryOptions, Pick<LogOptions, 'onTru
   /** The predicates that log recovery relies on. Only tests replace them, to inject bugs. */
   readonly rules?: LogRules;
   /** Called with the log's recovered contents. Nothing may be appended before this call. */
-  readonly onOpen: (recovered: RecoveredState, encodedEntries: EncodedEntries | null) => void;
+  readonly onOpen: (recovered: RecoveredState) => void;
   /** Called when all records up to this write sequence number are durable. */
   readonly onDurable: (writeSeq: WriteSequenceNumber) => void;
 }
@@ -102,7 +102,7 @@ export class Journal extends SerializableState {
 
   constructor(options: JournalOptions) {
     super();
-    const { segmentBytes, rules, marksSuspect = false, keepsEntriesEncoded = false } = options;
+    const { segmentBytes, rules, marksSuspect = false, getEntryGroup } = options;
     this.#options = options;
     this.#frames = new FramesAwaitingSync(options.world.network);
     this.#log = new Log({
@@ -110,7 +110,7 @@ export class Journal extends SerializableState {
       reusesMemory: options.world.disk.releasesBytes === true,
       onTruncate: options.onTruncate,
       marksSuspect,
-      keepsEntriesEncoded,
+      getEntryGroup,
       advice: REPLACE_JOURNAL_ADVICE,
       ...(segmentBytes === undefined ? {} : { segmentBytes }),
       ...(rules === undefined ? {} : { rules }),
@@ -119,6 +119,16 @@ export class Journal extends SerializableState {
 
   open(): void {
     this.#log.open();
+  }
+
+  /** The size of the recovered commands that `readEntries` has yet to read. */
+  get unreadBytes(): number {
+    return this.#log.storedEntries?.unreadBytes ?? 0;
+  }
+
+  /** Reads a group of recovered entries, as `Log.readEntries` describes. The journal is `busy` while the disk reads. */
+  readEntries(group: EntryGroup, visit: (command: Uint8Array) => boolean): boolean {
+    return this.#log.readEntries(group, visit);
   }
 
   get isSuspect(): boolean {
@@ -215,15 +225,15 @@ export class Journal extends SerializableState {
   }
 
   #onRecoveryProgress(): void {
-    const { recovered, encodedEntries, state } = this.#log;
+    const { recovered, storedEntries, state } = this.#log;
     if (state !== 'open') return;
     assert(recovered !== null, 'an open log has recovered its contents');
     const { snapshotIndex, entries } = recovered;
-    this.#lastIndex = Math.max(snapshotIndex + entries.length, encodedEntries?.lastIndex ?? 0);
+    this.#lastIndex = Math.max(snapshotIndex + entries.length, storedEntries?.lastIndex ?? 0);
     this.#log.releaseRecovered();
     // A crash may have happened before all obsolete segments were removed.
     if (snapshotIndex > 0) this.#log.compact(snapshotIndex);
-    this.#options.onOpen(recovered, encodedEntries);
+    this.#options.onOpen(recovered);
   }
 
   #submit(operation: DiskOperation): number {

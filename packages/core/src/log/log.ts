@@ -28,8 +28,9 @@ import {
 import type { LogRecord, RecoveredState, WriteSequenceNumber } from '../consensus/replica.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
 import { DiskQueue } from './disk-queue.ts';
-import type { EncodedEntries } from './encoded-entries.ts';
+import { type EntryGroup, EntryReader } from './entry-reader.ts';
 import {
+  corruptLogError,
   encodeBatch,
   encodeSegmentHeader,
   LOG_RULES,
@@ -41,7 +42,7 @@ import {
   segmentNumber,
 } from './format.ts';
 import { entryIndex, HardState, type StoredRecord, writeRecord } from './records.ts';
-import { corruptLogError, Recovery, type Repair, SEGMENT_CODEC, type Segment } from './recovery.ts';
+import { Recovery, type Repair, SEGMENT_CODEC, type Segment } from './recovery.ts';
 
 /**
  * Recovery advice for a member with damaged data. The member must not simply restart under its old name with an empty
@@ -82,8 +83,8 @@ export interface LogOptions {
   readonly segmentBytes?: number | undefined;
   /** The advice appended to errors about a damaged log. Default: how to replace the member. */
   readonly advice?: string;
-  /** Whether the recovered entries are in `encodedEntries` instead of `recovered`. Default: false. */
-  readonly keepsEntriesEncoded?: boolean;
+  /** If set, `recovered` has no entries. The owner reads them with `readEntries`, in the groups that this assigns. */
+  readonly getEntryGroup?: ((command: Uint8Array) => EntryGroup) | undefined;
   /** Whether recovery durably marks the log as suspect before it truncates a damaged tail. Default: false. */
   readonly marksSuspect?: boolean;
   /**
@@ -130,6 +131,7 @@ export class Log extends SerializableState {
   /** The encoding buffer shared by all batches. Null if each batch allocates its own. */
   #batchBuffer: ByteWriter | null;
   readonly #rules: LogRules;
+  readonly #entryReader: EntryReader | null;
   #recovery: Recovery;
   #unreadSegments: number[] = [];
   #readBuffer: Uint8Array = new Uint8Array(0);
@@ -142,7 +144,9 @@ export class Log extends SerializableState {
     this.#recoveryAdvice = options.advice ?? REPLACE_MEMBER_ADVICE;
     this.#batchBuffer = options.reusesMemory === true ? new ByteWriter(BATCH_BUFFER_BYTES) : null;
     this.#rules = options.rules ?? LOG_RULES;
-    this.#recovery = new Recovery(this.#rules, options.keepsEntriesEncoded);
+    const { getEntryGroup } = options;
+    this.#entryReader = getEntryGroup === undefined ? null : new EntryReader(getEntryGroup, this.#rules);
+    this.#recovery = new Recovery(this.#rules, this.#entryReader);
     this.#mainQueue = new DiskQueue(options.submit);
     this.#removalQueue = new DiskQueue(options.submit);
     this.#markerQueue = new DiskQueue(options.submit);
@@ -163,14 +167,40 @@ export class Log extends SerializableState {
     return this.#recovered;
   }
 
-  get encodedEntries(): EncodedEntries | null {
-    return this.#recovery.encodedEntries;
+  /** The recovered entries that are left on the disk. Null without the option `getEntryGroup`. */
+  get storedEntries(): Pick<EntryReader, 'lastIndex' | 'unreadBytes'> | null {
+    return this.#entryReader;
+  }
+
+  /**
+   * Passes the commands of a group's recovered entries to `visit`, as views, and returns true after the last one. It
+   * returns false if `visit` does, or if the log is `busy` reading a segment. The caller must then call it again with the
+   * same group, and it continues with the same command. Each group can be read once. Throws `CorruptLog`.
+   */
+  readEntries(group: EntryGroup, visit: (command: Uint8Array) => boolean): boolean {
+    assert(this.#state === 'open', 'only an open log reads its entries again');
+    if (this.busy) return false;
+    const reader = this.#entryReader;
+    assert(reader !== null, 'the entries have groups');
+    const extent = reader.findNextExtent(group);
+    if (extent === undefined) return true;
+    if (!reader.hasSegment) {
+      this.#unreadSegments = [extent.segment];
+      this.#readSegment(extent.endOffset);
+      return false;
+    }
+    let isAtEnd = false;
+    const isIntact = this.#tryOrFail(() => {
+      isAtEnd = reader.read(extent, visit);
+    });
+    if (!isIntact) throw this.#failure;
+    return isAtEnd && this.readEntries(group, visit);
   }
 
   /** Frees the recovered entries. Call this once the replica has loaded them. */
   releaseRecovered(): void {
     this.#recovered = null;
-    this.#recovery = new Recovery(this.#rules, this.#options.keepsEntriesEncoded);
+    this.#recovery = new Recovery(this.#rules);
   }
 
   /** Whether this or an earlier recovery truncated a damaged tail, and `clearSuspectMarker` has not been called since. */
@@ -194,7 +224,7 @@ export class Log extends SerializableState {
     this.#markerQueue.start([{ type: 'remove', file: SUSPECT_MARKER }, { type: 'syncDirectory' }]);
   }
 
-  /** Whether a batch is being written and synced. */
+  /** Whether a batch is being written and synced, or a segment is being read for `readEntries`. */
   get busy(): boolean {
     return this.#state === 'open' && this.#mainQueue.isBusy;
   }
@@ -270,6 +300,7 @@ export class Log extends SerializableState {
     this.#durableSnapshotIndex = field(varint, this.#durableSnapshotIndex);
     this.#compactThrough = field(varint, this.#compactThrough);
     serializeNested(field, this.#recovery);
+    if (this.#entryReader !== null) serializeNested(field, this.#entryReader);
     this.#unreadSegments = field(list(varint), this.#unreadSegments);
     this.#readBuffer = field(bytes, this.#readBuffer);
     this.#bytesRead = field(varint, this.#bytesRead);
@@ -290,7 +321,7 @@ export class Log extends SerializableState {
         return this.#onListed(result.names);
       case 'size':
         assert(result.type === 'size', 'a size operation returns a size');
-        return this.#onSize(result.sizeBytes);
+        return this.#readSegment(result.sizeBytes);
       case 'read':
         assert(result.type === 'bytes', 'a read operation returns bytes');
         return this.#onRead(result.bytes);
@@ -328,7 +359,8 @@ export class Log extends SerializableState {
     else this.#startActivity('size', [{ type: 'size', file: segmentName(next) }]);
   }
 
-  #onSize(sizeBytes: number): void {
+  /** Reads the first `sizeBytes` of the next unread segment. */
+  #readSegment(sizeBytes: number): void {
     const segmentId = defined(this.#unreadSegments[0], 'a segment is being read');
     if (sizeBytes > MAX_SEGMENT_BYTES)
       return this.#fail(corruptLogError(segmentId, MAX_SEGMENT_BYTES, 'is larger than any that Polder writes'));
@@ -339,7 +371,7 @@ export class Log extends SerializableState {
 
   #readMore(segmentId: number): void {
     const length = Math.min(READ_CHUNK_BYTES, this.#readBuffer.length - this.#bytesRead);
-    if (length === 0) return this.#recoverSegment(segmentId);
+    if (length === 0) return this.#onSegmentRead(segmentId);
     this.#startActivity('read', [{ type: 'read', file: segmentName(segmentId), offset: this.#bytesRead, length }]);
   }
 
@@ -354,15 +386,21 @@ export class Log extends SerializableState {
       };
       return this.#fail(diskError(operation, 'EIO', 'the file changed its length while it was read'));
     }
-    this.#readBuffer.set(bytes, this.#bytesRead);
+    if (bytes.length === this.#readBuffer.length) this.#readBuffer = bytes;
+    else this.#readBuffer.set(bytes, this.#bytesRead);
     this.#bytesRead += bytes.length;
     this.#readMore(segmentId);
   }
 
-  #recoverSegment(segmentId: number): void {
+  #onSegmentRead(segmentId: number): void {
     const bytes = this.#readBuffer;
     this.#readBuffer = new Uint8Array(0);
     this.#unreadSegments.shift();
+    if (this.#state === 'open') {
+      this.#activity = 'idle';
+      assert(this.#entryReader !== null, 'an open log reads only for readEntries');
+      return this.#entryReader.setSegment(bytes);
+    }
     if (this.#tryOrFail(() => this.#recovery.addSegment(segmentId, bytes, this.#unreadSegments.length === 0)))
       this.#readNext(bytes);
   }

@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { crc32c } from '../base/crc32c.ts';
 import type { Entry } from '../consensus/replica.ts';
 import { encodeVersionUpgrade } from '../consensus/rules-version.ts';
+import { EntryReader } from './entry-reader.ts';
 import { encodeBatch, encodeSegmentHeader, LOG_RULES, type Position } from './format.ts';
 import { HardState, type StoredRecord, writeRecord } from './records.ts';
 import { firstCommand, Recovery } from './recovery.ts';
@@ -119,7 +120,10 @@ describe('firstCommand', () => {
   });
 });
 
-test('a gap is also rejected if the entries stay encoded', () => {
+test('a gap is also rejected if the entries stay on the disk', () => {
   const { bytes } = new SegmentBuilder().add(entry(1), entry(3));
-  expect(() => new Recovery(LOG_RULES, true).addSegment(1, bytes, true)).toThrow(corruptLogWith('holds entry 3'));
+  const entryReader = new EntryReader(() => null, LOG_RULES);
+  expect(() => new Recovery(LOG_RULES, entryReader).addSegment(1, bytes, true)).toThrow(
+    corruptLogWith('holds entry 3'),
+  );
 });

@@ -1,6 +1,6 @@
 /** Reads a log one segment at a time, to recover the records, locate the end of the log and detect damage. */
 
-import { assert, defined } from '../base/assert.ts';
+import { defined } from '../base/assert.ts';
 import { ByteReader, equalBytes } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import {
@@ -16,10 +16,11 @@ import {
 import { acceptedCodec, entryCodec } from '../consensus/entry-codec.ts';
 import type { AcceptedProposal, Entry, RecoveredState } from '../consensus/replica.ts';
 import { isVersionUpgrade } from '../consensus/rules-version.ts';
-import { EncodedEntries } from './encoded-entries.ts';
+import type { EntryReader } from './entry-reader.ts';
 import {
   type Batch,
   checkSegmentHeader,
+  corruptLogError,
   endsEarly,
   findDurabilityProof,
   type LogRules,
@@ -64,17 +65,17 @@ export class Recovery extends SerializableState {
   /** Where the last valid append begins in its segment. No later batch proves that its sync has succeeded. */
   lastAppendOffset = 0;
   repair: Repair = { type: 'none', segment: 0, offset: 0, mayBeDamage: false };
-  /** Holds the entries instead of the recovered state, if the log's owner has asked for that. */
-  readonly encodedEntries: EncodedEntries | null;
+  /** If set, it notes where the entries are, and the recovered state has none. */
+  readonly #entryReader: EntryReader | null;
   readonly #rules: LogRules;
   #entries: Entry[] = [];
   /** Accepted Paxos proposals by index. */
   #acceptedByIndex = new Map<number, AcceptedProposal>();
   #chosenIndex = 0;
 
-  constructor(rules: LogRules, keepsEntriesEncoded = false) {
+  constructor(rules: LogRules, entryReader: EntryReader | null = null) {
     super();
-    this.encodedEntries = keepsEntriesEncoded ? new EncodedEntries() : null;
+    this.#entryReader = entryReader;
     this.#rules = rules;
   }
 
@@ -111,8 +112,8 @@ export class Recovery extends SerializableState {
     const state = this.hardState;
     const entries = this.#entries.filter((entry) => entry.index > state.snapshotIndex);
     // The snapshot may be known only from a segment's first batch.
-    this.encodedEntries?.dropThrough(state.snapshotIndex);
-    const firstIndex = this.encodedEntries?.firstIndex ?? entries[0]?.index;
+    this.#entryReader?.dropThrough(state.snapshotIndex);
+    const firstIndex = this.#entryReader?.firstIndex ?? entries[0]?.index;
     if (firstIndex !== undefined && firstIndex !== state.snapshotIndex + 1) {
       const segment = defined(this.segments[0], 'a log with entries has a segment');
       throw corruptLogError(segment.id, 0, `begins with entry ${firstIndex}, after a gap: older segments are missing`);
@@ -139,7 +140,6 @@ export class Recovery extends SerializableState {
     this.repair = field(REPAIR_CODEC, this.repair);
     this.segments = field(list(SEGMENT_CODEC), this.segments);
     this.#entries = field(list(entryCodec), this.#entries);
-    if (this.encodedEntries !== null) serializeNested(field, this.encodedEntries);
     for (const accepted of field(list(acceptedCodec), this.#acceptedInOrder())) this.#addAccepted(accepted);
     this.#chosenIndex = field(varint, this.#chosenIndex);
   }
@@ -207,13 +207,13 @@ export class Recovery extends SerializableState {
   #addBatch(batch: Batch, segment: Segment): void {
     this.#advanceBatchSequence(batch);
     this.#decode(batch, () => {
-      const reader = new ByteReader(batch.payload, this.encodedEntries === null ? 'copied' : 'shared');
+      const reader = new ByteReader(batch.payload, this.#entryReader === null ? 'copied' : 'shared');
       while (reader.remaining > 0) {
         const record = readRecord(reader);
         this.hardState.apply(record);
         segment.lastIndex = Math.max(segment.lastIndex, entryIndex(record));
         if (record.type === 'entry') {
-          if (!(this.encodedEntries?.add(record.entry.index, batch.payload) ?? this.#addEntry(record.entry))) {
+          if (!(this.#entryReader?.add(record.entry, batch) ?? this.#addEntry(record.entry))) {
             const problem = `holds entry ${record.entry.index}, but the preceding entry is missing`;
             throw corruptLogError(batch.segment, batch.offset, problem);
           }
@@ -257,7 +257,7 @@ export class Recovery extends SerializableState {
    * - Below `term`: the log conflicts with the snapshot, because terms never decrease along a log.
    */
   #addSnapshot(index: number, term: number): void {
-    this.encodedEntries?.dropThrough(index);
+    this.#entryReader?.dropThrough(index);
     const first = this.#entries[0];
     if (first === undefined) return;
     const entryAtIndex = this.#entries[index - first.index];
@@ -277,15 +277,6 @@ export class Recovery extends SerializableState {
       throw corruptLogError(batch.segment, batch.offset, `cannot be decoded: ${error.message}`);
     }
   }
-}
-
-export function corruptLogError(segment: number, offset: number, problem: string): PolderError {
-  assert(segment > 0 && offset >= 0, 'the position of the corruption is valid');
-  return new PolderError(
-    'CorruptLog',
-    `${segmentName(segment)} at byte ${offset} ${problem}. The log is not used, because acknowledged writes could ` +
-      'be lost.',
-  );
 }
 
 /** Returns the first state machine command in a segment, committed or not, or null if none is readable. */

@@ -86,7 +86,7 @@ describe('a failing registers host', () => {
     };
     log.open();
     drain();
-    log.write([{ type: 'entry', entry: { term: 1, index: 1, origin: null, command: EMPTY_BYTES } }], 1);
+    log.write([{ type: 'entry', entry: { term: 1, index: 1, origin: null, command: Uint8Array.of(0xff) } }], 1);
     drain();
     const harness = startHarness(disk);
     while (harness.step()) {}

@@ -18,7 +18,6 @@ import {
 } from '../consensus/codecs.ts';
 import { type Membership, membershipCodec } from '../consensus/epochs.ts';
 import type { RecoveredState } from '../consensus/replica.ts';
-import type { EncodedEntries } from '../log/encoded-entries.ts';
 import { HOST_PHASE, type HostPhase, JournalHost, type JournalHostOptions } from '../log/index.ts';
 import type { PeerProgress } from './anti-entropy.ts';
 import type { RegistersBackup } from './backup.ts';
@@ -26,7 +25,7 @@ import type { RegisterEffect, RegisterEvent } from './effects.ts';
 import { LOG_REPLAY, LogReplay } from './log-replay.ts';
 import { readRegisterMessage, writeRegisterMessage } from './message.ts';
 import { DEFAULT_TURN_KEYS, EXPIRY_RULES, type RegistersOptions } from './options.ts';
-import { encodeRegisterRecord } from './record.ts';
+import { encodeRegisterRecord, peekCheckpointIndex } from './record.ts';
 import { Registers, type RegistersStatus, type RegistersUsage } from './replica.ts';
 import { REQUEST_CODEC, type RegisterOutcome, type RegisterRequest, rejectionOutcome } from './request.ts';
 import { REGISTER_RULES } from './rules.ts';
@@ -95,7 +94,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
   #checkpoint = { at: 0, count: 0 };
 
   constructor(options: RegistersHostOptions) {
-    super({ segmentBytes: SEGMENT_BYTES, ...options }, { marksSuspect: true, keepsEntriesEncoded: true });
+    super({ segmentBytes: SEGMENT_BYTES, ...options }, { marksSuspect: true, getEntryGroup: peekCheckpointIndex });
     this.#options = options;
     this.#scheduler = new CheckpointScheduler(options.checkpoint ?? {});
     this.#replica = new Registers(options, this.outbox);
@@ -214,16 +213,15 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
     return this.#replica.siblings(key);
   }
 
-  protected override onOpen(recovered: RecoveredState, entries: EncodedEntries | null): void {
-    assert(entries !== null, 'the entries stay encoded');
-    this.#replay = new LogReplay(recovered, entries);
+  protected override onOpen(recovered: RecoveredState): void {
+    this.#scheduler.onLogged(this.journal.unreadBytes);
+    this.#replay = new LogReplay(recovered);
     this.#advanceReplay(this.#replay);
   }
 
   #advanceReplay(replay: LogReplay): void {
-    if (!replay.advance(this.#replica, this.#options.limits?.turnKeys ?? DEFAULT_TURN_KEYS)) return;
+    if (!replay.advance(this.journal, this.#replica, this.#options.limits?.turnKeys ?? DEFAULT_TURN_KEYS)) return;
     this.#replay = null;
-    this.#scheduler.onLogged(replay.logBytes);
     this.step({ type: 'start', boot: replay.boot, records: [], isLogSuspect: this.journal.isSuspect });
   }
 
@@ -249,7 +247,9 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Ho
 
   protected override endTurn(): void {
     if (this.#replay !== null) this.#advanceReplay(this.#replay);
-    if (this.#replay !== null) return this.world.clock.wakeAt(this.world.clock.monotonicUs());
+    // While the journal reads a segment, the disk's result starts the next turn.
+    if (this.#replay !== null)
+      return this.world.clock.wakeAt(this.journal.busy ? Infinity : this.world.clock.monotonicUs());
     this.drain();
     // New records would hide where the log had ended, so the marker comes first.
     if (this.journal.updateSuspectMarker(this.#replica.isLogSuspect) && !this.journal.busy) {
