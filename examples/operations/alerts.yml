@@ -81,6 +81,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "the registers of {{ $labels.instance }} have failed; its store goes on"
+      - alert: PolderRegistersNearlyFull
+        expr: polder_registers_full_ratio{job="polder"} >= 0.8 and polder_registers_records{job="polder"} > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "the registers of {{ $labels.instance }} are {{ $value | humanizePercentage }} full, and reject values at 100%"
       - alert: PolderRegistersAway
         expr: polder_registers_peers_away{job="polder"} > 0
         for: 1h

@@ -35,6 +35,8 @@ export interface MemberStatus {
   readonly whyCorrupt?: string | null;
   /** The error that stopped the member's registers, or null. */
   readonly registersFailure?: string | null;
+  /** Why the member's registers reject values, or null. Older releases omit this field. */
+  readonly whyRegistersFull?: string | null;
   /** Whether the member's disk is stalled. Older releases omit this field. */
   readonly isDiskStalled?: boolean;
   /**

@@ -65,6 +65,7 @@ test('status --json has exactly the documented fields, even for stopped members'
         whyNoSpace: null,
         whyCorrupt: null,
         registersFailure: null,
+        whyRegistersFull: null,
         whyWaiting: null,
         isDiskStalled: false,
         isLogSuspect: false,
@@ -89,6 +90,7 @@ test('status --json has exactly the documented fields, even for stopped members'
         whyNoSpace: null,
         whyCorrupt: null,
         registersFailure: null,
+        whyRegistersFull: null,
         whyWaiting: null,
         isDiskStalled: false,
         isLogSuspect: false,
@@ -207,4 +209,12 @@ test.each([
   const both = [first, follower].map((each) => toStatusRow(memberEntry(each.name, 1), each, voters(5)));
   expect(formatStatusTable(both)).toMatch(new RegExp(`^m1 +healthy .*\nm2 +${condition} `, 'm'));
   expect(JSON.parse(formatStatusJson(both)).members[1]).toMatchObject({ state: 'healthy', condition });
+});
+
+test('a member with full registers stays healthy, and the reason is shown', () => {
+  const row = toStatusRow(memberEntry('m1', 100), { ...leader, whyRegistersFull: 'Delete registers.' }, voters(5));
+  expect(formatStatusTable([row])).toContain('the registers of m1 are full: Delete registers.');
+  expect(JSON.parse(formatStatusJson([row])).members).toMatchObject([
+    { state: 'healthy', condition: 'healthy', whyRegistersFull: 'Delete registers.' },
+  ]);
 });

@@ -42,6 +42,8 @@ export interface StatusRow {
   readonly hasLeader: boolean;
   /** The error that stopped the member's registers. Null if they work, or if the member is unreachable. */
   readonly registersFailure: string | null;
+  /** Why the member's registers reject values. Null if they accept them, or if the member is unreachable. */
+  readonly whyRegistersFull: string | null;
   readonly isDiskStalled: boolean;
   /** Whether the end of the member's log was damaged, and it has not caught up with a leader since. */
   readonly isLogSuspect: boolean;
@@ -80,6 +82,7 @@ export function toStatusRow(
       whySlow: null,
       hasLeader: false,
       registersFailure: null,
+      whyRegistersFull: null,
       isDiskStalled: false,
       isLogSuspect: false,
       rulesVersion: null,
@@ -107,6 +110,7 @@ export function toStatusRow(
     whySlow: status.whySlow ?? null,
     hasLeader: Boolean(status.leader),
     registersFailure: status.registersFailure ?? null,
+    whyRegistersFull: status.whyRegistersFull ?? null,
     isDiskStalled: status.isDiskStalled ?? false,
     isLogSuspect: status.isLogSuspect ?? false,
     rulesVersion: status.rulesVersion ?? null,
@@ -154,6 +158,10 @@ export function formatStatusTable(rows: readonly StatusRow[]): string {
     ...(whyCorrupt === null ? [] : [`${name} has the alarm CORRUPT: ${whyCorrupt}`]),
     ...(whyNoSpace === null ? [] : [`${name} rejects writes: ${whyNoSpace}`]),
   ]);
+  // A member without space has full registers too, and its alarm says so already.
+  const fullRegisters = rows.flatMap(({ name, whyRegistersFull, whyNoSpace }) =>
+    whyRegistersFull === null || whyNoSpace !== null ? [] : [`the registers of ${name} are full: ${whyRegistersFull}`],
+  );
   const slow = rows.flatMap(({ name, whySlow }) => (whySlow === null ? [] : [`${name} is slow: ${whySlow}`]));
   const brokenLinks = rows.flatMap(({ name, peersRelayed }) =>
     peersRelayed.map(
@@ -164,9 +172,8 @@ export function formatStatusTable(rows: readonly StatusRow[]): string {
     ({ name }) =>
       `${name} cannot serve: it has no link and no tunnel to the leader. Check the network, the versions and --tunnels`,
   );
-  return [table, ...[...alarms, ...slow, ...brokenLinks, ...leaderless].map((line) => escapeSingleLine(line))].join(
-    '\n',
-  );
+  const notes = [...alarms, ...fullRegisters, ...slow, ...brokenLinks, ...leaderless];
+  return [table, ...notes.map((line) => escapeSingleLine(line))].join('\n');
 }
 
 /** Returns the healthy members that do not reach the leader, or none unless exactly one member leads. */

@@ -39,4 +39,8 @@ test('names a wrong clock, a suspect log and the reason for not being ready', ()
   const status = { ...createStatus({}), clock: 'behind', isLogSuspect: true, notReady: 'the disk hangs' } as const;
   expect(listProblems({ name: 'm1', status, behind: 0 }).join('\n')).toMatch(/disk hangs.*is behind.*--trust-log/s);
   expect(listProblems({ name: 'm1', status: createStatus({}), behind: 0 })).toEqual([]);
+  const full = { ...createStatus({}), whyFull: 'Delete registers.' };
+  expect(listProblems({ name: 'm1', status: full, behind: 0 })).toEqual([
+    'The registers of m1 are full: Delete registers.',
+  ]);
 });

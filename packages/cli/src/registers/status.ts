@@ -61,10 +61,11 @@ export function formatRegistersTable(rows: readonly RegistersRow[]): string {
 export function listProblems({ name, status }: RegistersRow): string[] {
   if (status === null) return [];
   if (status.failure) return [`The registers of ${name} have failed: ${status.failure}`];
-  const { notReady, clock, isLogSuspect } = status;
+  const { notReady, whyFull, clock, isLogSuspect } = status;
   const suspectAdvice = 'Start all members. If one is lost for good, restart this one once with --trust-log';
   return [
     ...(notReady ? [`${name} is not ready: ${notReady}.`] : []),
+    ...(whyFull ? [`The registers of ${name} are full: ${whyFull}`] : []),
     ...(isWrong(clock) ? [`The clock of ${name} is ${clock}. Set it.`] : []),
     ...(isLogSuspect ? [`${name} has a damaged log, and counts in no majority yet. ${suspectAdvice}.`] : []),
   ];

@@ -39,6 +39,18 @@ export class Capacity {
     this.#heapBudget.start();
   }
 
+  /** How near the registers are to the quota or the memory at which clients may not write values, from 0 to 1. */
+  get fullRatio(): number {
+    const { quotaBytes, usedBytes } = this.#space;
+    const { liveBytes, heapBytes } = this.#usage();
+    const ratio = Math.max(
+      usedBytes / (QUOTA_FRACTION * quotaBytes),
+      liveBytes / (CLIENT_MEMORY_FRACTION * this.#memoryLimitBytes),
+      heapBytes / (CLIENT_HEAP_FRACTION * this.#heapLimitBytes),
+    );
+    return Math.min(1, ratio);
+  }
+
   /** Why clients may not write values, and what to do about it. Null if they may. */
   get fullReason(): string | null {
     const { quotaBytes, usedBytes, fullReason } = this.#space;

@@ -14,6 +14,7 @@ interface RegistersSample {
   readonly failed: boolean;
   readonly sizeBytes: number;
   readonly usage: { readonly liveBytes: number; readonly heapBytes: number };
+  readonly fullRatio: number;
   readonly peerLags: readonly (readonly [{ readonly peer: string }, number])[];
 }
 
@@ -43,7 +44,7 @@ export class RegisterMetrics {
     return { recordSuccess: (servedLevel) => end(servedLevel === level ? 'ok' : 'degraded'), recordFailure: end };
   }
 
-  write({ status, failed, sizeBytes, usage, peerLags }: RegistersSample, out: Exposition): void {
+  write({ status, failed, sizeBytes, usage, fullRatio, peerLags }: RegistersSample, out: Exposition): void {
     out.gauge('polder_registers_failed', 'Whether the registers have failed. 1 is yes, 0 is no.', failed ? 1 : 0);
     out.counter(
       'polder_registers_requests_total',
@@ -62,6 +63,11 @@ export class RegisterMetrics {
       usage.liveBytes,
     );
     out.gauge('polder_registers_heap_bytes', 'Estimate of the heap that the registers fill.', usage.heapBytes);
+    out.gauge(
+      'polder_registers_full_ratio',
+      'Used share of the quota or the memory that the registers may fill. At 1, values are rejected with NoSpace.',
+      fullRatio,
+    );
     out.gauge(
       'polder_registers_peer_lag_writes',
       'Writes that this member has and the peer has not confirmed.',

@@ -271,6 +271,11 @@ export class RegistersClient {
     return this.#service === null ? NOT_OPEN_REASON : this.#service.whyNotReady();
   }
 
+  /** Returns why this member rejects values with `NoSpace`, or null if it accepts them or runs no registers. */
+  whyFull(): string | null {
+    return this.#service?.hasRegisters === true ? this.#service.whyFull() : null;
+  }
+
   /** Whether this member's reads stay out of date, because its heap has no room for the writes of its peers. */
   isShortOfMemory(): boolean {
     return this.#service?.isShortOfMemory ?? false;

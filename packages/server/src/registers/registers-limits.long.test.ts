@@ -169,6 +169,22 @@ it('registers count towards the quota: when it is used up, writes fail, while re
   await member.registers.write('k0', value);
 });
 
+it('full registers show in the metrics and the status, and the member stays ready', async () => {
+  const member = await startRegistersMember(directory, await loopbackMembers(1), 'm1', { quotaBytes: 20_000 });
+  const fetchFullRatio = async () => (await scrapeMetrics(member))('polder_registers_full_ratio');
+  const fetchJson = async (path: string): Promise<unknown> => JSON.parse((await fetchPage(member, path)).body);
+  await member.registers.write('a', 'x'.repeat(9_000));
+  expect(await fetchFullRatio()).toBeCloseTo(0.5, 1);
+  expect(await fetchJson('/polder/status')).toMatchObject({ whyRegistersFull: null });
+
+  await member.registers.write('b', 'x'.repeat(9_000));
+  const reason = expect.stringContaining('--quota-bytes');
+  expect(await fetchFullRatio()).toBe(1);
+  expect(await fetchJson('/polder/status')).toMatchObject({ whyRegistersFull: reason, whyNoSpace: null });
+  expect(await fetchJson('/polder/registers/status')).toMatchObject({ whyFull: reason, notReady: null });
+  expect(await fetchPage(member, '/readyz/registers')).toMatchObject({ status: 200 });
+});
+
 it('metrics count requests by level, operation and outcome, and report the size of the registers', async () => {
   const [one, two] = await startRegistersCluster('tcp');
   await one.registers.write('k', 'v', { level: 'strong' });

@@ -314,6 +314,15 @@ export class RegistersService {
       : 'this data directory is new, and must first fetch the registers of the other members';
   }
 
+  /** Returns why values are rejected with `NoSpace`, and the remedy, or null if they are accepted. */
+  whyFull(): string | null {
+    const { fullReason } = this.#capacity;
+    if (fullReason === null) return null;
+    const away = (this.status()?.away ?? []).map((id) => this.#nameOf(id)).join(', ');
+    if (away === '') return fullReason;
+    return `${fullReason} Expired values and tombstones take room while a member is away: start or remove ${away}.`;
+  }
+
   get isShortOfMemory(): boolean {
     return this.#engine?.view.isShortOfMemory ?? false;
   }
@@ -365,12 +374,8 @@ export class RegistersService {
         );
       case 'Stopped':
         return this.#isStopped ? null : 'This member is being removed. Ask another one.';
-      case 'NoSpace': {
-        const { fullReason } = this.#capacity;
-        const away = (this.status()?.away ?? []).map((id) => this.#nameOf(id)).join(', ');
-        if (fullReason === null || away === '') return fullReason;
-        return `${fullReason} Expired values and tombstones take room while a member is away: start or remove ${away}.`;
-      }
+      case 'NoSpace':
+        return this.whyFull();
       case 'BucketMismatch':
         return 'key' in request ? `${adviceFor(code)} The key is ${JSON.stringify(request.key)}.` : null;
       case 'InvalidRequest':
@@ -396,7 +401,9 @@ export class RegistersService {
     const peerLags = (this.#engine?.view.peerProgress() ?? []).flatMap(({ member, lagWrites }) =>
       lagWrites === null ? [] : [[{ peer: this.#nameOf(member) }, lagWrites] as const],
     );
-    this.metrics.write({ status: this.status(), failed: this.failure !== null, sizeBytes, usage, peerLags }, out);
+    const { fullRatio } = this.#capacity;
+    const failed = this.failure !== null;
+    this.metrics.write({ status: this.status(), failed, sizeBytes, usage, fullRatio, peerLags }, out);
   }
 
   /**

@@ -8,6 +8,8 @@ export interface RegistersStatus {
   readonly failure: string | null;
   /** Why clients should use another member, as in `/readyz/registers`, or null. */
   readonly notReady: string | null;
+  /** Why values are rejected with `NoSpace`, or null. Reads and deletions still work. Older releases omit this field. */
+  readonly whyFull?: string | null;
   /** Whether this member's wall clock is right, by the other members' clocks or else by its own log. */
   readonly clock: ClockState;
   /** Whether a damaged tail of the log was truncated, so that this member must fetch from all others before it votes. */
@@ -72,6 +74,7 @@ export function buildRegistersStatus(
     state,
     failure: failure?.message ?? null,
     notReady: service.whyNotReady(status),
+    whyFull: service.whyFull(),
     peers,
     logBytes,
     liveBytes: service.usage.liveBytes,
@@ -85,7 +88,7 @@ function toState({ phase, joined }: HostStatus): RegistersStatus['state'] {
 
 function toStatistics(
   status: HostStatus,
-): Omit<RegistersStatus, 'state' | 'failure' | 'notReady' | 'peers' | 'logBytes' | 'liveBytes'> {
+): Omit<RegistersStatus, 'state' | 'failure' | 'notReady' | 'whyFull' | 'peers' | 'logBytes' | 'liveBytes'> {
   const { records, vector, hintBacklog, uncovered, underway, superseded, collected, stalenessMs } = status;
   return {
     clock: status.clock,

@@ -219,6 +219,7 @@ function statusToWire(registers: RegistersClient, store: Store): StatusResponse 
     failure: failure ?? undefined,
     logBytes: BigInt(rest.logBytes),
     notReady: rest.notReady ?? undefined,
+    whyFull: rest.whyFull ?? undefined,
     clusterId: store.status().clusterId,
     liveBytes: BigInt(rest.liveBytes),
     tombstones: BigInt(rest.tombstones),
