@@ -24,6 +24,8 @@ export interface BenchOptions {
    * Empty means the defaults.
    */
   readonly sizes: readonly number[];
+  /** The size of the values in `registers --row levels`. */
+  readonly valueBytes: number | null;
   /** The parameters that the `growth` benchmark varies. Empty means all. */
   readonly axes: readonly string[];
   /** Path of another built checkout to compare with. README.md lists the parts that can. */
@@ -45,11 +47,12 @@ export function parseOptions(args: readonly string[]): { names: string[]; option
       shape: { type: 'string', multiple: true, default: [] },
       'job-ms': { type: 'string', multiple: true, default: [] },
       size: { type: 'string', multiple: true, default: [] },
+      'value-bytes': { type: 'string' },
       axis: { type: 'string', multiple: true, default: [] },
       against: { type: 'string' },
     },
   });
-  const { json, quick, minutes, busy, row, size, axis, against = null } = values;
+  const { json, quick, minutes, busy, row, size, axis, against = null, 'value-bytes': valueBytes } = values;
   const runs = parseNumber('--runs', values.runs, 99);
   const options = {
     json,
@@ -61,6 +64,7 @@ export function parseOptions(args: readonly string[]): { names: string[]; option
     shapes: values.shape,
     jobMs: values['job-ms'],
     sizes: size.map((each) => parseNumber('--size', each, 1_000_000)),
+    valueBytes: valueBytes === undefined ? null : parseNumber('--value-bytes', valueBytes, 2 ** 20),
     axes: axis,
     against,
   };

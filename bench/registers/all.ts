@@ -2,7 +2,7 @@
 import { type BenchOptions, selectNames } from '../options.ts';
 import { compareWithCouchDb, formatComparisonTable } from './comparisons.ts';
 import { findCouchDb } from './couchdb.ts';
-import { benchRegisters, formatRegistersTable } from './registers.ts';
+import { benchRegisters, compareLevels, formatLevelsComparison, formatRegistersTable } from './registers.ts';
 import { formatScaleTable, measureScale } from './scale.ts';
 
 const ROWS = ['levels', 'scale', 'couchdb'] as const;
@@ -20,8 +20,11 @@ export async function runRegistersBenchmarks(
     Object.assign(report, data);
     print(`${text}\n`);
   };
-  if (rows.includes('levels')) {
-    const levels = await benchRegisters(progress, quick);
+  if (rows.includes('levels') && options.against !== null) {
+    const levels = await compareLevels(progress, options, options.against);
+    record({ levels }, formatLevelsComparison(levels));
+  } else if (rows.includes('levels')) {
+    const levels = await benchRegisters(progress, options);
     record(levels, formatRegistersTable(levels));
   }
   if (rows.includes('scale')) {

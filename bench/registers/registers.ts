@@ -1,8 +1,9 @@
 /**
  * Measures the performance of the registers (the leaderless keyspace) at each consistency level, for both writes and
- * reads. The baselines are puts to the Raft key-value store on the same members, and puts to etcd.
+ * reads. The baselines are puts to the Raft key-value store on the same members, and puts to etcd, or else
+ * the same requests to another checkout.
  */
-import { Cluster, installedStores } from '../kv/cluster.ts';
+import { Cluster, installedStores, listContenders } from '../kv/cluster.ts';
 import {
   describeMachine,
   formatEtcdNote,
@@ -10,20 +11,27 @@ import {
   type LoadSummary,
   type MeasureSlice,
   measureAlternating,
+  measureWarm,
   summarize,
   warmUpByCount,
 } from '../kv/kv.ts';
 import { LoadGenerator } from '../kv/load.ts';
 import { createKvRequests } from '../kv/requests.ts';
 import { formatInteger, formatQuotient, markdownTable } from '../markdown.ts';
+import type { BenchOptions } from '../options.ts';
 import { createPolderRequests, REGISTER_OPERATIONS, REGISTER_WRITES, type RegisterOperation } from './requests.ts';
 
 const MEMBERS = 3;
 const VALUE_BYTES = 256;
-const KEYS = 10_000;
+const MAX_KEYS = 10_000;
+/** Large values get fewer keys, so that the values of one level fit in this size. */
+const MAX_LEVEL_BYTES = 16 * 1_024 * 1_024;
 const FULL_PLAN = { callers: [1, 16, 64], rounds: 3, sliceMs: 1_500, warmUpRequests: 20_000 } as const;
 const QUICK_PLAN = { callers: [1, 64], rounds: 1, sliceMs: 700, warmUpRequests: 2_000 } as const;
 const WARM_UP_CALLERS = 64;
+/** Two checkouts differ by a few percent, which only many short rounds can show. */
+const FULL_COMPARISON = { callers: [1, 64], rounds: 9, sliceMs: 700, warmUpRequests: 20_000 } as const;
+const QUICK_COMPARISON = { callers: [64], rounds: 3, sliceMs: 300, warmUpRequests: 2_000 } as const;
 
 export interface RegisterRow {
   readonly operation: RegisterOperation | 'KV put' | 'etcd put';
@@ -39,6 +47,17 @@ export interface RegistersReport
   readonly rows: readonly RegisterRow[];
 }
 
+export interface LevelsComparison extends Dataset, Pick<KvReport, 'load' | 'memoryFileSystem'> {
+  readonly rows: readonly {
+    readonly operation: RegisterOperation;
+    readonly callers: number;
+    readonly own: LoadSummary;
+    readonly other: LoadSummary;
+  }[];
+}
+
+type Dataset = Pick<KvReport, 'valueBytes' | 'keys'>;
+
 interface LoadGenerators {
   /** Generates the load on Polder, for both the registers and the key-value store. */
   readonly polder: LoadGenerator<RegisterOperation | 'put'>;
@@ -52,9 +71,13 @@ interface Subject {
   readonly createMeasure: (callers: number) => MeasureSlice;
 }
 
-export async function benchRegisters(progress: (line: string) => void, quick: boolean): Promise<RegistersReport> {
-  const plan = quick ? QUICK_PLAN : FULL_PLAN;
-  const generators = await start();
+export async function benchRegisters(
+  progress: (line: string) => void,
+  options: BenchOptions,
+): Promise<RegistersReport> {
+  const plan = options.quick ? QUICK_PLAN : FULL_PLAN;
+  const dataset = chooseDataset(options);
+  const generators = await start(dataset);
   const subjects = createSubjects(generators);
   progress('filling and warming up');
   await warmUp(generators, subjects, plan.warmUpRequests);
@@ -75,11 +98,53 @@ export async function benchRegisters(progress: (line: string) => void, quick: bo
   }
   await stop(generators);
   const { rounds, sliceMs } = plan;
-  return { members: MEMBERS, valueBytes: VALUE_BYTES, keys: KEYS, rounds, sliceMs, ...describeMachine(), rows };
+  return { members: MEMBERS, ...dataset, rounds, sliceMs, ...describeMachine(), rows };
 }
 
-async function start(): Promise<LoadGenerators> {
-  const dataset = { keys: KEYS, valueBytes: VALUE_BYTES };
+/** Runs each operation on this checkout and on the checkout `against`, in alternating rounds. */
+export async function compareLevels(
+  progress: (line: string) => void,
+  options: BenchOptions,
+  against: string,
+): Promise<LevelsComparison> {
+  const plan = options.quick ? QUICK_COMPARISON : FULL_COMPARISON;
+  const dataset = chooseDataset(options);
+  const generators: LoadGenerator<RegisterOperation>[] = [];
+  progress('filling and warming up');
+  for (const contender of listContenders(against)) {
+    const cluster = await Cluster.start({ ...contender, members: MEMBERS });
+    const generator = await LoadGenerator.start<RegisterOperation>({
+      ...dataset,
+      cluster,
+      createRequests: createPolderRequests,
+    });
+    generators.push(generator);
+    for (const write of REGISTER_WRITES) await generator.preloadKeys(write);
+    for (const operation of REGISTER_OPERATIONS)
+      await warmUpByCount((durationMs) => generator.run(operation, WARM_UP_CALLERS, durationMs), plan.warmUpRequests);
+  }
+  const rows: LevelsComparison['rows'][number][] = [];
+  for (const callers of plan.callers) {
+    for (const operation of REGISTER_OPERATIONS) {
+      progress(`measuring ${operation} in alternating rounds, callers: ${callers}`);
+      const measures = generators.map((generator) => (ms: number) => generator.run(operation, callers, ms));
+      const [own = [], other = []] = await measureWarm(measures, callers, plan);
+      rows.push({ operation, callers, own: summarize(own), other: summarize(other) });
+    }
+  }
+  for (const generator of generators) {
+    generator.close();
+    await generator.cluster.stop();
+  }
+  return { ...dataset, ...describeMachine(), rows };
+}
+
+function chooseDataset(options: BenchOptions): Dataset {
+  const valueBytes = options.valueBytes ?? VALUE_BYTES;
+  return { valueBytes, keys: Math.min(MAX_KEYS, Math.floor(MAX_LEVEL_BYTES / valueBytes)) };
+}
+
+async function start(dataset: Dataset): Promise<LoadGenerators> {
   const cluster = await Cluster.start({ name: 'polder', members: MEMBERS });
   const polder = await LoadGenerator.start<RegisterOperation | 'put'>({
     ...dataset,
@@ -182,4 +247,19 @@ export function formatRegistersTable(report: RegistersReport): string {
     ];
   });
   return `${markdownTable(header, lines)}\n\n${formatEtcdNote(report)}`;
+}
+
+export function formatLevelsComparison({ rows, keys, valueBytes, load }: LevelsComparison): string {
+  const table = markdownTable(
+    ['Polder / other', 'callers', 'throughput', 'CPU', 'Polder/s', 'other/s', 'Polder µs', 'other µs'],
+    rows.map(({ operation, callers, own, other }) => [
+      operation,
+      String(callers),
+      formatQuotient(own.opsPerSecond, other.opsPerSecond),
+      formatQuotient(own.serverCpuUs, other.serverCpuUs),
+      ...[own.opsPerSecond, other.opsPerSecond, own.serverCpuUs, other.serverCpuUs].map((each) => formatInteger(each)),
+    ]),
+  );
+  const dataset = `${formatInteger(keys)} keys per level, with values of ${formatInteger(valueBytes)} bytes`;
+  return `${table}\n\n${dataset}. Final load average: ${load.toFixed(1)}`;
 }
