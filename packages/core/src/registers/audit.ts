@@ -150,7 +150,7 @@ export class Audit extends SerializableState {
     const versions: Version[] = [];
     let sizeBytes = 0;
     for (let stripe = repair.stripes.at(-1); stripe !== undefined; stripe = repair.stripes.at(-1)) {
-      for (const slot of table.stripeFrom(stripe, stripe === repair.stripe ? repair.key : '', limits.turnKeys)) {
+      for (const slot of table.stripeFrom(stripe, stripe === repair.stripe ? repair.key : '')) {
         if (versions.length >= limit || sizeBytes >= maxBytes) {
           Object.assign(repair, { stripe, key: table.getKey(slot) });
           return versions;

@@ -36,7 +36,9 @@ export class KeyOrder {
     const { slots, prefixLength } = this.#ranges[index] as Range;
     slots.add(getRank(key, prefixLength), key, slot);
     this.size++;
-    if (slots.size > MAX_RANGE_KEYS) this.#rebuild(index, 1);
+    if (slots.size <= MAX_RANGE_KEYS) return;
+    // If keys arrive in order, halving would leave each range half full, and rank each key twice.
+    this.#rebuild(index, 1, MAX_RANGE_KEYS * (slots.last === slot ? 7 / 8 : 1 / 2));
   }
 
   /** The key must be in the set. */
@@ -64,17 +66,16 @@ export class KeyOrder {
     }
   }
 
-  /** Replaces neighbouring ranges by one, or by two halves if they have too many keys. */
-  #rebuild(index: number, rangeCount: number): void {
+  /** Replaces neighbouring ranges by one, or by two if they have more than `splitAt` keys. */
+  #rebuild(index: number, rangeCount: number, splitAt = MAX_RANGE_KEYS): void {
     const ranges = this.#ranges.slice(index, index + rangeCount);
     const slots = ranges.flatMap((range) => [...range.slots.from(-1, '', range.slots.size)]);
     const keys = slots.map(this.#getKey);
     const { bound } = ranges[0] as Range;
     const nextBound = this.#ranges[index + rangeCount]?.bound ?? '';
-    const half = slots.length > MAX_RANGE_KEYS ? slots.length >> 1 : slots.length;
-    const rebuilt = [this.#createRange(bound, keys[half] ?? nextBound, keys.slice(0, half), slots)];
-    if (half < slots.length)
-      rebuilt.push(this.#createRange(keys[half] as string, nextBound, keys.slice(half), slots.slice(half)));
+    const rebuilt = [this.#createRange(bound, keys[splitAt] ?? nextBound, keys.slice(0, splitAt), slots)];
+    if (splitAt < slots.length)
+      rebuilt.push(this.#createRange(keys[splitAt] as string, nextBound, keys.slice(splitAt), slots.slice(splitAt)));
     this.#ranges.splice(index, rangeCount, ...rebuilt);
   }
 

@@ -91,6 +91,8 @@ export interface RegistersOptions {
   readonly members: readonly number[];
   /** The random ID of this data directory. It must not be 0. */
   readonly directory: number;
+  /** A secret random number, so that no client can choose keys that make lookups slow. It changes no result. Default: `directory`. */
+  readonly hashSeed?: number;
   /**
    * Maximum drift: how far the hybrid clock may run ahead of the wall clock, and how far this member's wall clock may
    * differ from its peers' clocks. Default: 500.

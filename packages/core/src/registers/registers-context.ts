@@ -195,7 +195,11 @@ export class RegistersContext extends SerializableState {
     this.#initialRecord = initialRecord(options.initial ?? new Map(), keepsSiblings);
     this.#maxDriftMs = options.maxDriftMs ?? MAX_DRIFT_MS;
     this.#outbox = outbox;
-    this.store = new Store(this.rules, { ...this.limits, keepsSiblings });
+    this.store = new Store(this.rules, {
+      ...this.limits,
+      keepsSiblings,
+      hashSeed: options.hashSeed ?? options.directory,
+    });
     this.clockSkew = new ClockSkewMonitor({ majority: majoritySize(this.voters), maxDriftMs: this.#maxDriftMs });
     this.liveness = new Liveness(this.timing);
     this.#clock = this.#newClock();

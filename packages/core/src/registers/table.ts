@@ -31,6 +31,7 @@ const DUE_MS_FLOAT = 3;
 
 export interface TableOptions {
   readonly pageBytes: number;
+  readonly hashSeed: number;
   readonly compareTags: (a: Tag, b: Tag) => number;
   readonly keepsSiblings: (key: string) => boolean;
   /** Called before the versions of a key, or their roles, change. */
@@ -45,7 +46,7 @@ export class Table {
   readonly #options: TableOptions;
   readonly #slots = new Rows();
   readonly #compareKey = (slot: number, key: string): number => this.arena.compareKey(this.getFirstRow(slot), key);
-  readonly #stripes = new Stripes(this.#compareKey);
+  readonly #stripes: Stripes;
   readonly #slotsByKey = new KeyOrder((slot) => this.getKey(slot), this.#compareKey);
   /** The keys whose values are all of the kind (plain or siblings) that their bucket does not serve. */
   readonly #mismatchedSlots = new SortedIndex(this.#compareKey);
@@ -59,6 +60,7 @@ export class Table {
   constructor(options: TableOptions) {
     this.arena = new Arena(options.pageBytes);
     this.#options = options;
+    this.#stripes = new Stripes(options.hashSeed, (slot, key) => this.#compareKey(slot, key) === 0);
   }
 
   get size(): number {
@@ -125,9 +127,14 @@ export class Table {
     return this.#stripes.checksums();
   }
 
-  /** Yields the slots of a stripe from `key` on. The empty key comes first. */
-  stripeFrom(stripe: number, key: string, maxKeys: number): Iterable<number> {
-    return this.#stripes.from(stripe, key, maxKeys);
+  /** Returns the slots of a stripe from `key` on, in the order of their hashes and keys. The empty key comes first. */
+  stripeFrom(stripe: number, key: string): number[] {
+    const getHash = (slot: number): number => this.#slots.getInt(slot, KEY_HASH);
+    const firstHash = hashKey(key);
+    return this.#stripes
+      .listSlots(stripe)
+      .filter((slot) => (getHash(slot) - firstHash || this.#compareKey(slot, key)) >= 0)
+      .sort((a, b) => getHash(a) - getHash(b) || this.#compareKey(a, this.getKey(b)));
   }
 
   // ── reading by slot ───────────────────────────────────────────────────────────────────────────────────────
@@ -362,7 +369,7 @@ export class Table {
   /** The indexes read a key from its first row, so it must still have one. */
   #unindexKey(slot: number, key: string): void {
     this.#setChecksum(slot, 0);
-    this.#stripes.delete(this.#slots.getInt(slot, KEY_HASH), key);
+    this.#stripes.delete(this.#slots.getInt(slot, KEY_HASH), key, slot);
     this.#slotsByKey.delete(key);
     this.#mismatchedSlots.delete(0, key);
     this.#remember(key, NONE);
@@ -370,7 +377,7 @@ export class Table {
 
   #findSlot(key: string): number {
     if (this.size === 0) return NONE;
-    if (key !== this.#recentKey) this.#remember(key, this.#stripes.find(hashKey(key), key));
+    if (key !== this.#recentKey) this.#remember(key, this.#stripes.find(key));
     return this.#recentSlot;
   }
 

@@ -2,6 +2,7 @@
  * Runs the registers of `@polder/core` (the key-value store with per-request consistency levels). They get their own
  * log, channel and clock. An engine cannot be restarted after it stops or fails.
  */
+import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import type { Membership, Network } from '@polder/core';
 import {
@@ -75,6 +76,7 @@ export class RegistersEngine {
       member: self.id,
       members: initialMembers,
       directory: disk.identity.directory,
+      hashSeed: randomInt(2 ** 30),
       world: this.#world,
       timing: TIMING,
       waitsUntilJoined: true,
