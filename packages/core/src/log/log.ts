@@ -190,10 +190,10 @@ export class Log extends SerializableState {
       return false;
     }
     let isAtEnd = false;
-    const isIntact = this.#tryOrFail(() => {
+    this.#tryOrFail(() => {
       isAtEnd = reader.read(extent, visit);
     });
-    if (!isIntact) throw this.#failure;
+    if (this.#failure !== null) throw this.#failure;
     return isAtEnd && this.readEntries(group, visit);
   }
 

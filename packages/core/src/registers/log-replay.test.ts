@@ -145,7 +145,7 @@ describe('a start of the registers (L14)', () => {
       for (let i = 0; i < stepCount && !restarted.host.running; i++) restarted.step();
       isRunning = restarted.host.running;
       if (isRunning) expect(restarted.host.digest()).toEqual(host.digest());
-      disk.crash(createSeededRandom(stepCount));
+      disk.crash(createSeededRandom(stepCount, 0));
     }
   });
 
