@@ -314,8 +314,9 @@ test.each(['weak', 'eventual'])(
   },
 );
 
-test('a member rejects writes before its heap is full, and deleting makes room', async () => {
-  const script = `const { registers } = await (await import('@polder/server')).startMember();
+test('a member rejects writes before its memory is full, and deleting makes room', async () => {
+  const script = `process.constrainedMemory = () => 2 ** 26;
+    const { registers } = await (await import('@polder/server')).startMember();
     let count = 0;
     try { for (;;) await registers.write('k' + count++, 'x'.repeat(900), { level: 'weak' }); } catch (error) { console.log(error.message); }
     for (let i = 0; i < 9; i++) await registers.delete('k' + i);
@@ -327,7 +328,7 @@ test('a member rejects writes before its heap is full, and deleting makes room',
     '--eval',
     script,
   ]);
-  expect(stdout).toMatch(/heap of 80 MiB.*\neventual\n$/);
+  expect(stdout).toMatch(/memory of 64 MiB.*\neventual\n$/);
 });
 
 test('the command partitions by endpoints, and a backup has the writes that its member missed', async () => {

@@ -13,7 +13,7 @@ interface RegistersSample {
   readonly status: HostStatus | null;
   readonly failed: boolean;
   readonly sizeBytes: number;
-  readonly usage: { readonly liveBytes: number; readonly heapBytes: number };
+  readonly usage: { readonly liveBytes: number; readonly memoryBytes: number };
   readonly fullRatio: number;
   readonly peerLags: readonly (readonly [{ readonly peer: string }, number])[];
 }
@@ -62,7 +62,11 @@ export class RegisterMetrics {
       'Size of keys, values and tombstones, which counts towards the quota.',
       usage.liveBytes,
     );
-    out.gauge('polder_registers_heap_bytes', 'Estimate of the heap that the registers fill.', usage.heapBytes);
+    out.gauge(
+      'polder_registers_heap_bytes',
+      'Memory that the registers fill, outside the JavaScript heap.',
+      usage.memoryBytes,
+    );
     out.gauge(
       'polder_registers_full_ratio',
       'Used share of the quota or the memory that the registers may fill. At 1, values are rejected with NoSpace.',

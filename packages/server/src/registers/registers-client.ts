@@ -276,7 +276,7 @@ export class RegistersClient {
     return this.#service?.hasRegisters === true ? this.#service.whyFull() : null;
   }
 
-  /** Whether this member's reads stay out of date, because its heap has no room for the writes of its peers. */
+  /** Whether this member's reads stay out of date, because its memory has no room for the writes of its peers. */
   isShortOfMemory(): boolean {
     return this.#service?.isShortOfMemory ?? false;
   }

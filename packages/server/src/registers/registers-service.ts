@@ -111,7 +111,7 @@ export class RegistersService {
   private constructor(memberHost: ClusterMemberHost, options: Omit<ServiceOptions, 'initialMembers'>) {
     this.#memberHost = memberHost;
     this.#options = options;
-    this.#capacity = new Capacity(options.space, () => this.usage);
+    this.#capacity = new Capacity(options.space, () => this.usage.memoryBytes);
     this.#network = memberHost.links.openChannel(CHANNELS.registers, (...args) => this.#engine?.receive(...args));
     this.#drain = new Drain(memberHost, {
       getFinalVector: () => this.#getFinalVector(),
@@ -306,7 +306,7 @@ export class RegistersService {
     if (this.failure !== null) return `the registers have failed: ${this.failure.message}`;
     if (status === null) return NOT_OPEN_REASON;
     if (status.isShortOfMemory)
-      return "the memory or the heap has no room for the other members' writes, so reads are out of date. Restart this member with more memory or a higher --max-old-space-size";
+      return "the memory has no room for the other members' writes, so reads are out of date. Restart this member with more memory";
     if (this.isDiskFull) return "the disk has no room for the other members' writes. Free some space";
     if (this.#engine?.isBacklogged === true) return "the disk hangs, so the other members' writes are dropped";
     return status.hasEverJoined
@@ -343,8 +343,8 @@ export class RegistersService {
     return this.#engine?.sizeBytes ?? 0;
   }
 
-  get usage(): { readonly liveBytes: number; readonly heapBytes: number } {
-    return this.#engine?.view.usage ?? { liveBytes: 0, heapBytes: 0 };
+  get usage(): { readonly liveBytes: number; readonly memoryBytes: number } {
+    return this.#engine?.view.usage ?? { liveBytes: 0, memoryBytes: 0 };
   }
 
   /** Returns null if this member has no working registers. */
@@ -445,7 +445,6 @@ export class RegistersService {
   #stop(): void {
     this.#isStopped = true;
     this.#synchronizer.stop();
-    this.#capacity.close();
     this.#engine?.cancelNow(this.#pendingRequests.keys());
   }
 }
