@@ -220,6 +220,14 @@ describe('the memory of versions', () => {
     expect([store.memoryBytes, store.awaitingDependenciesCount]).toEqual([memoryBytes, 98]);
   });
 
+  it('does not count a version that stays visible only until its successor is delivered', () => {
+    const store = createStore();
+    install(store, plain('k', 1, VALUE));
+    const { memoryBytes } = store;
+    install(store, plain('k', 3, VALUE));
+    expect([store.memoryBytes, store.awaitingDependenciesCount]).toEqual([memoryBytes, 1]);
+  });
+
   it('frees an expired value that is still queued, and later delivers its tombstone', () => {
     const store = createStore();
     install(store, { ...plain('k', 2, VALUE), expiresAtMs: 5 });

@@ -71,7 +71,7 @@ export class Table {
     return this.#versionBytes + this.size * KEY_CHECKPOINT_BYTES;
   }
 
-  /** Counts only what is live, so that deleting keys always makes room. */
+  /** Counts only current versions, so that deleting keys always makes room, and overwriting them takes none. */
   get memoryBytes(): number {
     return Math.ceil(this.#versionMemoryBytes) + this.size * KEY_MEMORY_BYTES;
   }
@@ -249,6 +249,7 @@ export class Table {
     const slots = new Set<number>();
     this.arena.load(reader);
     this.arena.scan(0, (row) => {
+      if (this.arena.getRoles(row) & CURRENT) this.#versionMemoryBytes += this.arena.getMemoryBytes(row);
       if (this.arena.getRoles(row) & TABLE_ROLES) slots.add(this.#link(this.#findSlot(this.arena.getKey(row)), row));
       return true;
     });
@@ -279,6 +280,7 @@ export class Table {
       this.arena.moveToEnd(row);
       slot = this.#link(slot, row);
     }
+    if (roles & CURRENT & ~this.arena.getRoles(row)) this.#versionMemoryBytes += this.arena.getMemoryBytes(row);
     this.arena.grant(row, roles);
     for (const other of replacedRows) this.#revoke(slot, other, roles);
     if (roles & CURRENT) this.#summarize(slot);
@@ -345,12 +347,12 @@ export class Table {
       else this.arena.rows.setInt(this.#findPrevious(slot, row), NEXT, this.#getNext(row));
       this.#account(row, -1);
     }
+    if (roles & CURRENT & this.arena.getRoles(row)) this.#versionMemoryBytes -= this.arena.getMemoryBytes(row);
     this.arena.revoke(row, roles);
   }
 
   #account(row: number, sign: 1 | -1): void {
     this.#versionBytes += sign * this.arena.getSizeBytes(row);
-    this.#versionMemoryBytes += sign * this.arena.getMemoryBytes(row);
   }
 
   #addSlot(firstRow: number): number {
