@@ -2,6 +2,7 @@
 import type { Json } from '@polder/core/simulator';
 import type { Host } from '../runtime/host.ts';
 import type { ClientObserver } from './client-observer.ts';
+import { ClusterObserver } from './cluster-observer.ts';
 
 /** What the faults need to know about a member of a replicated system. */
 interface Role {
@@ -45,8 +46,9 @@ export function createSimulatorGlobal(
 } {
   let getRole = (): Role => ({});
   let getExposedState: () => unknown = () => null;
-  const polder: Simulator & { readonly clientObserver: ClientObserver } = {
+  const polder: Simulator & { readonly clientObserver: ClientObserver; observeCluster(): ClusterObserver } = {
     clientObserver,
+    observeCluster: () => new ClusterObserver(host),
     expose: (state) => {
       if (typeof state === 'function') getExposedState = state;
       else throw new TypeError('polder.expose needs a function that returns the state, such as `() => ({ count })`.');

@@ -233,6 +233,8 @@ export class Tracer {
   #onRecipe(callSite: CallSite, action: Extract<RawAction, { type: 'recipe' }>): void {
     // The recipe's own timers explain nothing.
     this.#deferredTimerReport = null;
+    // No line of the program makes another subject act.
+    if (action.subject !== undefined) return void this.report({ ...callSite, task: this.newTask(), lines: [] }, action);
     if (action.attemptOf === undefined) return void this.report(callSite, action);
     // An attempt does not belong to the operation or the attempt that happened to wake its worker.
     const task = this.newTask();

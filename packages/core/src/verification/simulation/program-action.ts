@@ -118,6 +118,12 @@ export type ProgramAction<Data = string> =
       readonly attemptOf?: string;
       /** Whether a lease is lost, or something that it protected. */
       readonly isLoss?: boolean;
+      /** Who acts instead of the member, such as one of the members of a cluster in its process. */
+      readonly subject?: string;
+      /** Whether the program injects a fault, which a story never omits. */
+      readonly isFault?: boolean;
+      /** Whether a story omits other actions before this one. */
+      readonly isNotable?: boolean;
     }
   /** An uncaught error. */
   | { readonly type: 'throw'; readonly data: Data }

@@ -19,6 +19,7 @@ import {
   type MachineClusterClient,
   type StoreClusterClient,
 } from './cluster-kinds.ts';
+import { createClusterObserver, observeMember } from './cluster-observer.ts';
 import type { MemberOptions, MemberStatus } from './member.ts';
 
 interface WaitOptions {
@@ -113,6 +114,7 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
   readonly #network = new LocalNetwork();
   readonly #kind: ClusterKind<Client, Command>;
   readonly #slots = new Map<string, Slot<Client>>();
+  readonly #observer = createClusterObserver();
   #isClosed = false;
 
   private constructor(kind: ClusterKind<Client, Command>, size: number) {
@@ -126,6 +128,7 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
   ): Promise<Cluster<Client, Command>> {
     const { members = 3, timeout: _timeout, signal: _signal, ...memberOptions } = options;
     const cluster = new Cluster(kind, members);
+    cluster.#observer?.reportFault(`starts a cluster in its own process, with ${cluster.names.join(', ')}`);
     const starts = cluster.names.map((name) => cluster.#addMember(name, memberOptions));
     try {
       await Promise.all(starts);
@@ -177,21 +180,28 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
   /** Lets each member reach only its own group. Members that are not named form one more group. */
   partition(...groups: readonly (readonly string[])[]): void {
     this.#network.partition(...groups);
+    if (this.#observer === undefined) return;
+    const others = this.names.filter((name) => !groups.flat().includes(name));
+    const sides = [...groups, others].filter(({ length }) => length > 0).map((group) => `[${group.join(', ')}]`);
+    this.#observer.reportFault(`partitions the cluster into ${sides.join(' | ')}`);
   }
 
   /** Ends the partition. */
   heal(): void {
     this.#network.heal();
+    this.#observer?.reportFault('heals the partition');
   }
 
   /** Delays or drops the messages between members. `{}` restores a perfect network. */
   setNetworkConditions(conditions: NetworkConditions): void {
     this.#network.setConditions(conditions);
+    this.#observer?.reportFault(`sets the cluster's network to \`${JSON.stringify(conditions)}\``);
   }
 
   /** Stops a member as if it had crashed. It keeps its disk. */
   fail(name: string): Promise<void> {
     return this.#change(name, async (slot) => {
+      if (!slot.isDown && !this.#isClosed) this.#observer?.reportFault(`crashes ${name}`);
       slot.isDown = true;
       await slot.member.close({ graceful: false });
     });
@@ -201,7 +211,9 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
   recover(name: string): Promise<void> {
     return this.#change(name, async (slot) => {
       this.#throwIfClosed();
-      if (slot.isDown) slot.member = await slot.start();
+      if (!slot.isDown) return;
+      this.#observer?.reportFault(`restarts ${name}`);
+      slot.member = await slot.start();
       slot.isDown = false;
     });
   }
@@ -222,6 +234,7 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
     const volumes = { consensus: new MemoryVolume(), registers: new MemoryVolume() };
     const start = async (): Promise<HostedMember> => {
       const member = await this.#kind.start({ ...options, name, members, network: this.#network }, { volumes });
+      if (this.#observer !== undefined) observeMember(this.#observer, member);
       // A member also stops by itself, for example if its state machine throws.
       void member.stopped.then(() => {
         const slot = this.#slots.get(name);
@@ -236,6 +249,7 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
       return member;
     };
     const client = this.#kind.createClient({ running, latest: () => this.#findSlot(name).member });
+    this.#observer?.observeClient(name, client);
     this.#slots.set(name, { member: await start(), isDown: false, change: Promise.resolve(), start, client });
   }
 

@@ -266,3 +266,64 @@ describe('faults', () => {
     expect(warnings.join()).toContain('nothing to hit');
   });
 });
+
+describe('the story of a test with startCluster', () => {
+  const tellStory = async (body: string): Promise<string> => {
+    const source = `import { startCluster } from '@polder/server';
+      test('it', simulate(async () => { const cluster = await startCluster(); ${body} }));`;
+    return (await simulateTestFile(source, { seeds: 1 }))
+      .replace(/ \([^()]*own\.test\.mjs[^()]*\)/g, '')
+      .replace(/\s+/g, ' ');
+  };
+
+  test('shows the faults, the leaders, and the calls of the store and the registers with their outcomes', async () => {
+    const story = await tellStory(`
+      const leader = await cluster.leader();
+      const session = cluster.client(leader).registers.session();
+      await session.write('r', 'old', { level: 'strong' });
+      assert.notEqual(session.token, '');
+      cluster.partition([leader]);
+      await cluster.client(leader).put('a', '1', { timeout: '1s' }).catch(() => {});
+      const other = cluster.client(await cluster.leader());
+      await other.put('a', '1', { timeout: '1s' });
+      await cluster.fail(leader);
+      await cluster.recover(leader);
+      cluster.heal();
+      await other.registers.read('r');
+      await cluster.close();
+      throw new Error('the end');`);
+    const steps = [
+      /starts a cluster in its own process, with m1, m2, m3/,
+      /m\d becomes the leader in term 1/,
+      /calls `session\.write\('r', 'old', \{ level: 'strong' \}\)` on m\d/,
+      /partitions the cluster into \[m\d\] \| \[m\d, m\d\]/,
+      /sees `put\('a', '1', [^`]*` on m\d fail with Timeout: its outcome is unknown/,
+      /m\d becomes the leader in term 2/,
+      /calls `put\('a', '1', [^`]*` on m\d again/,
+      /crashes m\d.* restarts m\d.* heals the partition/,
+      /gets `\{ entry: \{ key: 'r', text: 'old'/,
+    ];
+    expect(story).toMatch(new RegExp(steps.map(({ source }) => source).join('.*')));
+    expect(story.match(/crashes m\d/g)).toHaveLength(1);
+  });
+
+  test('keeps an unknown outcome and its retry among many other calls', async () => {
+    const story = await tellStory(`
+      const put = (name, i) => cluster.client(name).put('key' + i, 'v', { timeout: '1s' }).catch(() => put('m2', i));
+      for (let i = 0; i < 200; i++) {
+        const call = put('m1', i);
+        if (i === 100) await new Promise(setImmediate).then(() => cluster.fail('m1')).then(() => cluster.recover('m1'));
+        await call;
+      }
+      throw new Error('the end');`);
+    expect(story).toMatch(
+      /put\('key100'[^`]*` on m1 fail with \w+: its outcome is unknown.*put\('key100'[^`]*` on m2 again/,
+    );
+    expect(story).not.toContain('key50');
+  });
+
+  test('still reports a rejection that nobody handles', async () => {
+    const story = await tellStory(`await cluster.fail('m1'); cluster.client('m1').put('a', '1', { timeout: 10 });`);
+    expect(story).toMatch(/fail with \w+: it was not applied.* throws .* The test fails/);
+  });
+});

@@ -30,7 +30,7 @@ interface ReportEntry extends StoryMoment {
   /** The members, source lines and HTTP statuses involved. Entries that differ in these are never merged. */
   readonly origin: string;
   readonly isFault: boolean;
-  /** Whether the entry is about a lost lease, or about a job that started more than once. */
+  /** Whether the entry is about a lost lease, an unknown outcome, a leader, or a job that started more than once. */
   readonly isNotable?: boolean;
   readonly lines: readonly SourceLine[];
 }
@@ -105,7 +105,8 @@ function groupIntoEntries(steps: readonly StoryStep[]): ReportEntry[] {
   const repeatedJobs = findRepeatedJobs(steps);
   const isNotable = ({ event }: StoryStep): boolean =>
     event.type === 'did' &&
-    (repeatedJobs.has(event.attemptOf) || (event.deed.type === 'recipe' && event.deed.isLoss === true));
+    (repeatedJobs.has(event.attemptOf) ||
+      (event.deed.type === 'recipe' && (event.deed.isLoss ?? event.deed.isNotable) === true));
   return groups.map((group) => {
     const [first] = group;
     const text = isProgramStep(first)
@@ -173,6 +174,7 @@ function beginsEntry(action: ProgramAction): boolean {
 
 function formatSubject({ member, event }: StoryStep): string {
   if (event.type !== 'did') return `Member ${member}`;
+  if (event.deed.type === 'recipe' && event.deed.subject !== undefined) return toPrintable(event.deed.subject);
   const name = toPrintable(event.name);
   if (event.forClient === undefined) return capitalize(name);
   return event.byClient ? `Client p${event.forClient}` : `For p${event.forClient}, ${name}`;

@@ -131,7 +131,8 @@ export interface StoryStep {
 
 /** Whether the step is a fault or a repair. A shortened story keeps all of these. */
 export function isFaultStep({ event }: StoryStep): boolean {
-  return event.type === 'did' ? event.deed.type === 'responseFault' : event.type === 'fault' || event.type === 'healed';
+  if (event.type !== 'did') return event.type === 'fault' || event.type === 'healed';
+  return event.deed.type === 'responseFault' || (event.deed.type === 'recipe' && event.deed.isFault === true);
 }
 
 type Fields = { readonly [name: string]: Json };
