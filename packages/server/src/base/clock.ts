@@ -1,4 +1,5 @@
 /** The server's time. Components get a clock, so that tests can run them under virtual time. */
+import { startTimer } from './timers.ts';
 
 export type Cancel = () => void;
 
@@ -24,14 +25,21 @@ export function clampTimerMs(timeoutMs: number): number {
 export const SYSTEM_CLOCK: Clock = {
   nowMs: () => performance.now(),
   wallMs: () => Date.now(),
-  after(delayMs, callback, kind) {
-    const timer = setTimeout(callback, clampTimerMs(delayMs));
-    if (kind === 'background') timer.unref();
-    return () => clearTimeout(timer);
-  },
-  every(intervalMs, task) {
-    const timer = setInterval(task, intervalMs).unref();
-    return () => clearInterval(timer);
-  },
-  soon: (callback) => void setImmediate(callback),
+  after: (delayMs, callback, kind) =>
+    startTimer('setTimeout', callback, (onTime) => {
+      const timer = setTimeout(onTime, clampTimerMs(delayMs));
+      if (kind === 'background') timer.unref();
+      // Only the function that belongs to this `setTimeout` can clear its timer.
+      return clearTimeout.bind(undefined, timer);
+    }),
+  every: (intervalMs, task) =>
+    startTimer('setInterval', task, (onTime) => clearInterval.bind(undefined, setInterval(onTime, intervalMs).unref())),
+  soon: (callback) => void startTimer('setImmediate', callback, startImmediate),
 };
+
+function startImmediate(callback: () => void): Cancel {
+  setImmediate(callback);
+  return ignore;
+}
+
+function ignore(): void {}

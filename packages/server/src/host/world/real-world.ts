@@ -14,9 +14,7 @@ import {
   scaleRandom,
   type World,
 } from '@polder/core';
-
-/** Node's maximum timer delay. */
-const MAX_TIMEOUT_MS = 2 ** 31 - 1;
+import { type Cancel, SYSTEM_CLOCK } from '../../base/clock.ts';
 
 /** The driver's interface for receiving events. The `on…` methods only queue events. */
 export interface EventSink {
@@ -32,8 +30,12 @@ export interface EventSink {
 export class RealClock implements Clock {
   readonly #onWake: () => void;
   #deadlineUs = Number.POSITIVE_INFINITY;
-  #timer: NodeJS.Timeout | null = null;
+  #cancelTimer: Cancel | null = null;
   #timerDeadlineUs = Number.POSITIVE_INFINITY;
+  /** A test's fake timers replace `hrtime` with one that has another origin. The offset lets time go on regardless. */
+  #hrtime = process.hrtime;
+  #offsetUs = 0;
+  #lastUs = 0;
 
   constructor(onWake: () => void) {
     this.#onWake = onWake;
@@ -41,7 +43,11 @@ export class RealClock implements Clock {
 
   monotonicUs(): number {
     const [seconds, nanoseconds] = process.hrtime();
-    return seconds * 1_000_000 + Math.floor(nanoseconds / 1_000);
+    const sourceUs = seconds * 1_000_000 + Math.floor(nanoseconds / 1_000);
+    if (process.hrtime !== this.#hrtime) this.#offsetUs = this.#lastUs - sourceUs;
+    this.#hrtime = process.hrtime;
+    this.#lastUs = sourceUs + this.#offsetUs;
+    return this.#lastUs;
   }
 
   wallMs(): number {
@@ -53,7 +59,7 @@ export class RealClock implements Clock {
     if (monotonicUs === Number.POSITIVE_INFINITY) return this.#cancel();
     // If the current timer fires earlier, keep it and recheck the deadline then. That way, postponing a deadline needs
     // no new timer.
-    if (this.#timer !== null && this.#timerDeadlineUs <= monotonicUs) return;
+    if (this.#cancelTimer !== null && this.#timerDeadlineUs <= monotonicUs) return;
     this.#cancel();
     this.#arm();
   }
@@ -61,16 +67,16 @@ export class RealClock implements Clock {
   #arm(): void {
     const delayMs = Math.ceil((this.#deadlineUs - this.monotonicUs()) / 1_000);
     this.#timerDeadlineUs = this.#deadlineUs;
-    this.#timer = setTimeout(() => this.#onTimer(), Math.min(Math.max(delayMs, 0), MAX_TIMEOUT_MS));
+    this.#cancelTimer = SYSTEM_CLOCK.after(delayMs, () => this.#onTimer());
   }
 
   #cancel(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = null;
+    this.#cancelTimer?.();
+    this.#cancelTimer = null;
   }
 
   #onTimer(): void {
-    this.#timer = null;
+    this.#cancelTimer = null;
     if (this.monotonicUs() < this.#deadlineUs) return this.#arm();
     this.#deadlineUs = Number.POSITIVE_INFINITY;
     this.#onWake();
@@ -159,7 +165,7 @@ export class RealWorld implements World {
   scheduleTick(): void {
     if (this.#isTickScheduled || this.#isStopped) return;
     this.#isTickScheduled = true;
-    setImmediate(() => this.#tick());
+    SYSTEM_CLOCK.soon(() => this.#tick());
   }
 
   /** Stops the delivery of events to the driver. */
