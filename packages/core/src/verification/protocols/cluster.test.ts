@@ -4,7 +4,7 @@ import { cluster } from './cluster.ts';
 test.each(['raft', 'paxos'] as const)(
   "under %s, a log shows that a cut-off leader's entry is replaced",
   (consensus) => {
-    const simulation = consensus === 'paxos' ? cluster(3, { consensus }) : cluster(3);
+    const simulation = cluster(3, { consensus });
     const listPuts = (member: number) => simulation.log(member).filter(({ type }) => type === 'command');
     simulation.run('2s');
     const first = simulation.leader();
@@ -35,4 +35,37 @@ test('a put takes two delays, and a network that loses everything elects nobody'
   simulation.setNetworkConditions({});
   simulation.run('2s');
   expect(simulation.get(simulation.leader(), 'x').entry?.text).toBe('1');
+});
+
+test.each([
+  ['raft', '100ms'],
+  ['paxos', '100ms'],
+  ['raft', '250ms'],
+] as const)('under %s, a cluster that starts with a delay of %s commits a write', (consensus, delay) => {
+  const simulation = cluster(5, { consensus, delay });
+  simulation.run('10s');
+  expect(simulation.put(simulation.leader(), 'x', '1').revision).toBe(2);
+});
+
+test.each([
+  [5, '90ms'],
+  [1, '100ms'],
+] as const)('%i members that elect a leader with a delay of %s keep their short election timeout', (size, delay) => {
+  const [early, late] = [cluster(size, { delay }), cluster(size)];
+  late.setNetworkConditions({ delay });
+  for (const simulation of [early, late]) simulation.runUntil(() => simulation.leader() !== 0, 60_000_000);
+  expect([early.leader() !== 0, early.nowUs]).toEqual([true, late.nowUs]);
+});
+
+test('a call that fails because of a later delay names the election timeout, and an option that works', () => {
+  const simulation = cluster(3);
+  simulation.setNetworkConditions({ delay: '200ms' });
+  simulation.run('5s');
+  const advice = /200 ms is too long for the election timeout of 100 ms.*electionTimeoutUs: 2000000 /;
+  expect(() => simulation.put(1, 'x', '1')).toThrow(advice);
+  expect(() => simulation.put(simulation.leader(), 'x', '1')).toThrow(advice);
+  const advised = cluster(3, { timing: { electionTimeoutUs: 2_000_000 } });
+  advised.setNetworkConditions({ delay: '200ms' });
+  advised.run('10s');
+  expect(advised.put(1, 'x', '1').revision).toBe(2);
 });

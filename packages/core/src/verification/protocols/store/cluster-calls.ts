@@ -40,13 +40,14 @@ export function checkRequest(kind: 'propose' | 'read', request: KvRequest): void
 
 /**
  * Runs the simulation until a request is answered. Like the client, it repeats a request that had no effect. `send`
- * returns a function that looks up the outcome.
+ * returns a function that looks up the outcome. `advice` replaces the usual one in the error of a failed request.
  */
 export function runCall(
   simulation: Simulation<StoreTypes>,
   kind: 'propose' | 'read',
   send: () => () => StoreOutcome | undefined,
   options: CallOptions,
+  advice: string | null,
 ): Extract<KvResult, { type: 'ok' }>['response'] {
   checkArgument(CALL_OPTIONS, options, 'options', CALL_USAGE);
   const endUs = simulation.nowUs + toMicroseconds(options.timeout ?? '5s', 'timeout', CALL_USAGE);
@@ -61,13 +62,17 @@ export function runCall(
     }
     const wasRefused = outcome.reason !== 'Unknown' && outcome.reason !== 'Timeout';
     if (!wasRefused || simulation.nowUs + RETRY_US >= endUs)
-      throw callError(outcome.reason, wasRefused || kind === 'read');
+      throw callError(
+        outcome.reason,
+        wasRefused || kind === 'read',
+        advice ?? 'Ask a running member that reaches a majority.',
+      );
     simulation.run(RETRY_US);
   }
 }
 
-function callError(code: string, isNotApplied: boolean): PolderError {
+function callError(code: string, isNotApplied: boolean, advice: string): PolderError {
   const effect = isNotApplied ? 'It had no effect' : 'It may still take effect';
-  const message = `The member could not complete the request (${code}). ${effect}. Ask a running member that reaches a majority.`;
+  const message = `The member could not complete the request (${code}). ${effect}. ${advice}`;
   return Object.assign(new PolderError(code, message), { outcome: isNotApplied ? 'notApplied' : 'unknown' });
 }

@@ -16,6 +16,7 @@ import {
 import { text, utf8 } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
 import type { Codec } from '../../../consensus/replica.ts';
+import { DEFAULT_TIMING } from '../../../consensus/timing.ts';
 import { decodeFrame } from '../../../driver/index.ts';
 import { type LogRow, listLog } from '../../../driver/log-listing.ts';
 import type { KvRequest } from '../../../kv/index.ts';
@@ -32,7 +33,7 @@ import type { StoreInvariants } from './invariants.ts';
 import { exactChanges, getVoterIds } from './membership.ts';
 import { type StoreProtocolDefinition, type StoreRun, storeProtocol } from './protocol.ts';
 import type { ReplaceableMember } from './replacing-process.ts';
-import type { StoreOptions, StoreOutcome, StoreTypes } from './types.ts';
+import { FAST_TIMING, type StoreOptions, type StoreOutcome, type StoreTypes } from './types.ts';
 
 const OPTIONS = /* @__PURE__ */ fields<ClusterOptions<never, never>>(
   {
@@ -112,9 +113,11 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
   readonly #outcomes = new Map<number, StoreOutcome>();
   /** Requests to a member that is down are rejected immediately, and get negative IDs from this counter. */
   #lastRejectedId = 0;
+  readonly #electionTimeoutUs: number;
 
-  constructor(options: SimulationOptions<StoreTypes>, codec: Codec<Message>) {
+  constructor(options: SimulationOptions<StoreTypes>, codec: Codec<Message>, timing = FAST_TIMING) {
     super(options);
+    this.#electionTimeoutUs = timing.electionTimeoutUs ?? DEFAULT_TIMING.electionTimeoutUs;
     this.#codec = codec;
     this.attach({
       onTimer: () => {},
@@ -148,9 +151,17 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
   /** Explains the 0 that `leader` returns. */
   override member(id: number): ReturnType<Simulation<StoreTypes>['member']> {
     if (id !== 0) return super.member(id);
-    const message =
-      "There is no leader now, so leader() has returned 0. Let a majority elect one first, as with run('2s').";
-    throw new PolderError('InvalidArgument', message);
+    const advice = this.#findDelayProblem() ?? "Let a majority elect one first, as with run('2s').";
+    throw new PolderError('InvalidArgument', `There is no leader now, so leader() has returned 0. ${advice}`);
+  }
+
+  /** Returns advice if a round trip outlasts the election timeout. A delay is also a fault, so setting one never throws. */
+  #findDelayProblem(): string | null {
+    const { latency } = this.network.conditions;
+    const delayUs = latency?.type === 'uniform' ? latency.minUs : 0;
+    if (2 * delayUs <= this.#electionTimeoutUs) return null;
+    const problem = `The delay of ${delayUs / 1_000} ms is too long for the election timeout of ${this.#electionTimeoutUs / 1_000} ms`;
+    return `${problem}. Shorten it, or create the cluster with { timing: { electionTimeoutUs: ${10 * delayUs} } }.`;
   }
 
   /** Lists the entries of a running member's log. */
@@ -201,7 +212,7 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
       const id = this.#submit(member, kind, request);
       return () => this.#outcomes.get(id);
     };
-    return runCall(this, kind, send, options);
+    return runCall(this, kind, send, options, this.#findDelayProblem());
   }
 
   /** Sends a write. Returns a request ID to pass to `outcome()`. */
@@ -280,7 +291,7 @@ export class CheckedCluster<
     checkArgument(OPTIONS, options, 'options', 'cluster(5, { seed: 1 }), or new PaxosCluster({ members: 5, seed: 1 })');
     const { seed, members, diskSpeed, mayStop = false, ...storeOptions } = options;
     const protocol = storeProtocol(definition, members, storeOptions);
-    super({ protocol, seed, mayStop, ...omitUndefined({ diskSpeed }) }, definition.protocol.codec);
+    super({ protocol, seed, mayStop, ...omitUndefined({ diskSpeed }) }, definition.protocol.codec, options.timing);
   }
 
   get invariants(): Invariants {

@@ -145,6 +145,10 @@ export class SimulatedNetwork extends SerializableState {
     };
   }
 
+  get conditions(): NetworkConditions {
+    return this.#conditions;
+  }
+
   /** Sets the network conditions, such as latency and loss. */
   setConditions(conditions: NetworkConditions): void {
     if (conditions.latency !== null) checkLatency(conditions.latency);
