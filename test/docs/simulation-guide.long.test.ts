@@ -65,6 +65,8 @@ async function expectFixed(scenario: AnyScenario, trace: Trace, seeds: number): 
   expect(report.operations.ok).toBeGreaterThan(0);
 }
 
+const collapseWhitespace = (lines: string): string => lines.replace(/\s+/g, ' ').trim();
+
 /** Runs a file with `node --test` and returns its output. */
 async function runNodeTest(cwd: string, file: string, seed?: string): Promise<string> {
   const env = { ...process.env, POLDER_SEED: seed };
@@ -78,7 +80,6 @@ test('the ten-line test finds the lost update, and passes after the fix', async 
   await mkdir(cwd, { recursive: true });
   const files = { 'package.json': '{ "type": "module" }', 'bank.js': bank, 'bank.test.js': bankTest };
   for (const [file, content] of Object.entries(files)) await writeFile(join(cwd, file), content);
-  const collapseWhitespace = (lines: string): string => lines.replace(/\s+/g, ' ').trim();
   const output = collapseWhitespace(await runNodeTest(cwd, 'bank.test.js'));
   for (const part of excerpt.split('…\n')) expect(output).toContain(collapseWhitespace(part));
   const [, fixedQuery = ''] = /^Repair it with `(.*?)`/m.exec(guide) ?? [];
@@ -158,8 +159,11 @@ test('seeded faults find the repeated deposit, replay it, and pass once the clas
   await writeFile(join(cwd, 'account.test.mjs'), extractBlocks('Seeded faults')[0] ?? '');
   const output = await runNodeTest(cwd, 'account.test.mjs');
   const [, failure, seed] =
-    /([\d.]+ ms +Member 1 throws `AssertionError.*?`).*POLDER_SEED=(\d+)/s.exec(output) ?? expect.fail(output);
+    /([\d.]+ ms +Member 1 gets `\d+` for `read[^\n]*\n[^\n]*`AssertionError.*?`).*POLDER_SEED=(\d+)/s.exec(output) ??
+    expect.fail(output);
   expect(await runNodeTest(cwd, 'account.test.mjs', seed)).toContain(failure);
+  for (const part of (extractBlocks('Seeded faults')[1] ?? expect.fail('no excerpt')).split('…\n'))
+    expect(collapseWhitespace(output)).toContain(collapseWhitespace(part));
   const repaired = `export class Account {
     deposits = {};
     apply({ id, deposit }) { return (this.deposits[id] ??= deposit); }
@@ -169,4 +173,20 @@ test('seeded faults find the repeated deposit, replay it, and pass once the clas
   }`;
   await writeFile(join(cwd, 'account.mts'), repaired);
   expect(await runNodeTest(cwd, 'account.test.mjs')).toContain('# pass 1\n# fail 0\n');
+});
+
+test('the TypeScript sample, and ordinary uses of the test clusters, compile in strict mode', async () => {
+  const cwd = join(folder, 'types');
+  await mkdir(cwd, { recursive: true });
+  const compilerOptions = { module: 'nodenext', target: 'esnext', strict: true, noEmit: true, types: ['node'] };
+  const files = {
+    'package.json': '{ "type": "module" }',
+    'tsconfig.json': JSON.stringify({ compilerOptions: { ...compilerOptions, skipLibCheck: true } }),
+    'sample.ts': extractBlocks('In TypeScript')[0] ?? expect.fail('no sample'),
+    'uses.ts': readRepoFile('test/docs/simulator-types.fixture.txt'),
+  };
+  for (const [file, content] of Object.entries(files)) await writeFile(join(cwd, file), content);
+  const compiler = join(root, 'node_modules/typescript/bin/tsc');
+  const compiling = promisify(execFile)(process.execPath, [compiler, '-p', '.'], { cwd });
+  expect(await compiling.catch((error: { stdout: string }) => error.stdout)).toEqual({ stdout: '', stderr: '' });
 });

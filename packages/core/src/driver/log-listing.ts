@@ -3,18 +3,24 @@ import type { LogView } from '../consensus/log-view.ts';
 import { isVersionUpgrade } from '../consensus/rules-version.ts';
 
 /** One entry of a member's log. A list of them suits `console.table`. */
-export interface LogRow<Command> {
+export type LogRow<Command> = LogPosition &
+  (
+    | { readonly type: 'command'; readonly command: Command }
+    | {
+        /**
+         * A `snapshot` has replaced all entries up to its index. A new leader appends a `no-op`. With `internal`
+         * entries, the members agree on versions, compare their states, or open sessions.
+         */
+        readonly type: 'snapshot' | 'no-op' | 'configuration' | 'internal';
+        readonly command?: undefined;
+      }
+  );
+
+interface LogPosition {
   /** Under PBFT, the sequence number of the command's batch. */
   readonly index: number;
   /** Raft's term, the ballot of Multi-Paxos, or PBFT's view. Null for a snapshot. */
   readonly term: number | null;
-  /**
-   * A `snapshot` has replaced all entries up to its index. A new leader appends a `no-op`. With `internal` entries, the
-   * members agree on versions, compare their states, or open sessions.
-   */
-  readonly type: 'command' | 'snapshot' | 'no-op' | 'configuration' | 'internal';
-  /** Present if the type is `command`. */
-  readonly command?: Command;
   /** Whether this member knows that the entry is committed. */
   readonly committed: boolean;
 }

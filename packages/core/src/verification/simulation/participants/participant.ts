@@ -28,6 +28,16 @@ export interface Participant<M extends Message> {
   onStored?(name: string): void;
 }
 
+/** What `this` is in the methods of an object literal that `create` returns. */
+interface ParticipantThis<M extends Message, State> extends Participant<M> {
+  /** The second type allows `this.state as Json`, which TypeScript would refuse if `State` is an interface. */
+  get state(): State | (State & { readonly [name: string]: Json });
+  /** `State` may describe only the part that the invariants read. */
+  set state(value: unknown);
+  // biome-ignore lint/suspicious/noExplicitAny: the participant's own methods, whose types are not known here.
+  [method: string]: any; // oxlint-disable-line typescript/no-explicit-any
+}
+
 /**
  * A participant's only access to the outside world. A participant must not read other clocks or use other sources of
  * randomness.
@@ -84,7 +94,7 @@ export interface ParticipantsOptions<M extends Message, State> {
   /** All message types. Traces use them as labels. */
   readonly messages: readonly M['type'][];
   /** Creates a member. Called at each start, and whenever a saved run is loaded. */
-  readonly create: (self: Self<M>) => Participant<M>;
+  readonly create: (self: Self<M>) => Participant<M> & ThisType<ParticipantThis<M, State>>;
   /** Invariants, checked after every event and during model checking. Each returns true or describes the violation. */
   readonly always?: readonly StateInvariant<State>[];
   /**
