@@ -12,7 +12,7 @@ const MAX_EVENT_LIMIT = 50_000;
 export function addTrace(program: Command, terminal: Terminal, setExitCode: (code: ExitCode) => void): void {
   const trace = program
     .command('trace')
-    .description('find causes and effects in event logs with vector clocks (ShiViz format)');
+    .description('find causes and effects in event logs with vector clocks (ShiViz or JSON)');
   const summary = addFileCommand(trace, 'summary <file>')
     .description('count processes, messages and races, and check the clocks')
     .option('--json', 'print JSON')

@@ -12,6 +12,7 @@ import {
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { readTextFile, STANDARD_INPUT } from '../files/text-file.ts';
 import { joinLogs } from './joined-logs.ts';
+import { isJsonLog, readJsonLog } from './json-log.ts';
 
 /** The file extension of the members' event logs. */
 export const EVENT_LOG_EXTENSION = '.shiviz';
@@ -32,7 +33,9 @@ export interface TraceOptions extends Partial<ShiVizPatterns> {
 /** Reads all traces (recorded runs) of a file. Throws (exit code 2) if the file is unreadable or not a log. */
 export function readTraces(path: string, options: TraceOptions): Trace[] {
   try {
-    return readShiViz(readLogText(path), options);
+    const text = readLogText(path);
+    const hasPatterns = options.parser !== undefined || options.delimiter !== undefined;
+    return !hasPatterns && isJsonLog(text) ? [readJsonLog(text)] : readShiViz(text, options);
   } catch (cause) {
     const isExpected =
       cause instanceof PolderError || cause instanceof CommandError || (cause instanceof Error && 'code' in cause);

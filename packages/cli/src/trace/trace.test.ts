@@ -231,3 +231,56 @@ test('reads a directory of GoVector’s per-process logs, and prints a hint if g
   expect(out).not.toContain('should be');
   expect((await run('summary', logPathA, logPathA)).progress).toContain('give their directory, or join them');
 });
+
+const toJsonLines = (events: readonly unknown[]): string =>
+  events.map((event) => `${JSON.stringify(event)}\n`).join('');
+
+test.each<[string, (events: LoggedEvent[]) => string]>([
+  ['JSON Lines', toJsonLines],
+  ['an array on one line', (events) => JSON.stringify(events)],
+  ['an indented array', (events) => JSON.stringify(events, null, 1)],
+  ['arrays joined with cat', (events) => JSON.stringify(events.slice(0, 2)) + JSON.stringify(events.slice(2))],
+  ['JSON Lines from Windows', (events) => `\ufeff${toJsonLines(events).replaceAll('\n', '\r\n')}`],
+])('reads events that were saved as %s', async (_, serialize) => {
+  const events = buildShopEvents().map((event) => ({ ...event, text: `${event.text} {"id": 1}` }));
+  const expected = await run('summary', writeLog(writeShiViz([{ label: '', events }])));
+  expect(expected.out).toContain('1 race');
+  expect(await run('summary', writeLog(serialize(events)))).toEqual(expected);
+});
+
+test('queries and clock problems name the line of a JSON event', async () => {
+  const events = buildShopEvents();
+  expect((await run('past', writeLog(toJsonLines(events)), 'stock:2')).out).toMatch(/stock:1 .*line 2/);
+  const path = writeLog(toJsonLines(events.with(3, events[1] as LoggedEvent)));
+  expect(await run('summary', path)).toMatchObject({ code: 1, out: expect.stringContaining(`${path}:4: stock`) });
+});
+
+test.each([
+  ['{"process":"a","clo', /line 2 is not JSON: .* remove the line/],
+  ['{"process":"a","clock":{"a":2}}', /line 2: .*text.* Save the events/],
+  ['{"process":"","clock":{"a":2},"text":""}', /line 2: event.process must be .* Save the events/],
+  ['{"process":"a","clock":[2],"text":""}', /line 2: event.clock must be an object/],
+  ['{"process":"a","clock":{"a":4294967296},"text":""}', /line 2: event.clock.a must be a whole number/],
+  ['{"process":"a","clock":{"a":2},"text":"","kind":"sent"}', /line 2: event.kind must be one of/],
+  ['null', /line 2: event must be/],
+])('rejects the JSON line %s with its number and a remedy', async (line, message) => {
+  const path = writeLog(`{"process":"a","clock":{"a":1},"text":"starts"}\n${line}\n`);
+  expect(await run('summary', path)).toMatchObject({ code: 2, progress: expect.stringMatching(message) });
+});
+
+test('rejects an empty JSON array', async () => {
+  const result = await run('summary', writeLog('[]'));
+  expect(result).toMatchObject({ code: 2, progress: expect.stringContaining('array is empty') });
+});
+
+const JSON_PARSER = '"host":"(?<host>\\w+)","vc":(?<clock>{.*}),"message":"(?<event>.*)"';
+const FOREIGN_JSON = '{"host":"a","vc":{"a":1},"message":"starts"}\n';
+
+test.each([
+  ['whose event texts are JSON', '{"process":"b","clock":{"b":1},"text":""}\na {"a":1}\n', []],
+  ['of JSON with a pattern in its header', `${JSON_PARSER}\n\n${FOREIGN_JSON}`, []],
+  ['of JSON with --parser', FOREIGN_JSON, ['--parser', JSON_PARSER]],
+])('reads a log %s as ShiViz', async (_, content, flags) => {
+  const { out } = await run('summary', writeLog(content), '--json', ...flags);
+  expect(JSON.parse(out)).toMatchObject([{ processes: [{ process: 'a', events: 1 }] }]);
+});
