@@ -37,13 +37,16 @@ const connections = new WeakMap<object, Connection>();
 export function createNodeSqlite(opener: Opener): Exports {
   const realModule = process.getBuiltinModule('node:sqlite');
   checkNodeVersion(realModule !== undefined, 'The simulated node:sqlite', '22.13', process.version);
+  class DatabaseSync extends Database {
+    constructor(path: unknown, options?: unknown) {
+      super(opener, path, options);
+    }
+  }
   return {
-    DatabaseSync: class DatabaseSync extends Database {
-      constructor(path: unknown, options?: unknown) {
-        super(opener, path, options);
-      }
-    },
+    DatabaseSync,
     StatementSync,
+    // Node 26 has these names for the same classes. A program that uses them must fail on a Node that lacks them.
+    ...('Database' in realModule && { Database: DatabaseSync, Statement: StatementSync }),
     Session: function Session() {
       throwNotSimulated('Session');
     },
@@ -172,10 +175,14 @@ class Database {
   }
 
   static {
-    for (const name of ['createSession', 'applyChangeset', 'enableLoadExtension', 'loadExtension', 'setAuthorizer']) {
-      const value = (): never => throwNotSimulated(`\`${name}\``);
-      Object.defineProperty(Database.prototype, name, { value, writable: true, configurable: true });
-    }
+    refuseMethods(Database.prototype, [
+      'createSession',
+      'applyChangeset',
+      'createModule',
+      'enableLoadExtension',
+      'loadExtension',
+      'setAuthorizer',
+    ]);
   }
 }
 
@@ -185,6 +192,7 @@ class StatementSync {
   readonly #settings: StatementSettings;
   /** The number of executions so far. A new execution invalidates the iterators of earlier ones. */
   #executionCount = 0;
+  #isClosed = false;
 
   constructor(connection: Connection, statement: Statement, settings: StatementSettings) {
     if (!(connection instanceof Connection)) throw nodeError('ERR_ILLEGAL_CONSTRUCTOR', 'Illegal constructor');
@@ -257,8 +265,26 @@ class StatementSync {
     this.#settings.allowUnknownNamedParameters = requireBoolean('enabled', isOn);
   }
 
+  /** Only resets the statement, which releases its locks: a callback may call this while SQLite still uses its memory. */
+  close(): void {
+    this.#statement.reset();
+    this.#isClosed = true;
+  }
+
+  [Symbol.dispose](): void {
+    if (!this.#isFinalized) this.close();
+  }
+
+  static {
+    refuseMethods(this.prototype, ['stat', 'resetStats']);
+  }
+
+  get #isFinalized(): boolean {
+    return this.#isClosed || this.#connection.db === 0;
+  }
+
   get #statement(): Statement {
-    if (this.#connection.db === 0) throw invalidStateError('statement has been finalized');
+    if (this.#isFinalized) throw invalidStateError('statement has been finalized');
     return this.#compiled;
   }
 
@@ -465,6 +491,13 @@ function invalidArgumentError(name: string, expected: string): Error {
 
 function invalidStateError(message: string): Error {
   return nodeError('ERR_INVALID_STATE', message);
+}
+
+function refuseMethods(prototype: object, names: readonly string[]): void {
+  for (const name of names) {
+    const value = (): never => throwNotSimulated(`\`${name}\``);
+    Object.defineProperty(prototype, name, { value, writable: true, configurable: true });
+  }
 }
 
 function throwNotSimulated(feature: string): never {
