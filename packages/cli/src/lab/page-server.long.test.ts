@@ -102,7 +102,15 @@ test.skipIf(process.env['GITHUB_REPOSITORY']).each([
   ['concepts-consensus', /<img src="(.*?)"/, 'sync entry 7'],
   ['start-lab', /<img src="(.*?)"/, 'PNG'],
   ['guides-service', /href="([^"]*service\.ts[^"]*)"/, 'createServer'],
-])('serves the diagram, picture or example of the page %s', async (name, pattern, content) => {
+  ['guides-event-logs', /href="([^"]*SPEC[^"]*)"/, 'Parsing files'],
+  ['bench-resilience-README', /<img src="(.*?)"/, '<svg'],
+  ['operations-upgrades', /href="(CHANGELOG[^"]*)"/, 'Changelog'],
+])('serves the diagram, picture, example or reference of the page %s', async (name, pattern, content) => {
   const read = async (file = '') => (await fetch(`${page.url}docs/${file}`)).text();
   expect(await read(pattern.exec(await read(`${name}.html`))?.[1])).toContain(content);
+});
+
+test.skipIf(process.env['GITHUB_REPOSITORY'])('the manual prints the path of a file that it lacks', async () => {
+  const html = await (await fetch(`${page.url}docs/start-fundamentals.html`)).text();
+  expect(html).toContain('(<code>packages/core/src/consensus/raft/raft.ts</code>)');
 });

@@ -38,7 +38,8 @@ export interface DrawEnvironment {
 export function drawMessages(env: DrawEnvironment, messages: readonly MessageShape[], selectedId: string): void {
   const { context } = env;
   context.save();
-  for (const message of messages) {
+  // Dots come first, so that none is drawn over a label.
+  for (const message of messages.toSorted((a, b) => Number(a.label !== '') - Number(b.label !== ''))) {
     // Undoing the translation is faster than `save` and `restore` for each message.
     context.translate(message.x, message.y);
     context.globalAlpha = Math.max(0, message.opacity);

@@ -240,3 +240,24 @@ test('on a phone, a message loses its label while that would cover a log entry',
   expect(labelled).not.toEqual([]);
   expect(labelled.filter(({ y }) => Math.abs(y - cellY) < 18)).toEqual([]);
 });
+
+test('on a phone, a message loses its label while that would overlap another label', () => {
+  const getLabels = (...progresses: number[]) => {
+    const messagesInFlight = progresses.map((progress, id) => createInFlightMessage({ id, progress }));
+    return ringShapes(createScene({ messagesInFlight }), computeLayout(5, PHONE)).messages.map(({ label }) => label);
+  };
+  expect(getLabels(0.8, 0.75, 0.2)).toEqual(['x=1', '', 'x=1']);
+  // The first message has not faded in yet.
+  expect(getLabels(0, 0.1)[1]).toBe('x=1');
+});
+
+test('on a phone, a message loses its label while that would cover a replica’s role', () => {
+  const shapes = Array.from({ length: 20 }, (_, step) => {
+    const messagesInFlight = [createInFlightMessage({ from: 4, to: 5, progress: step / 20 })];
+    return ringShapes(createScene({ messagesInFlight }), computeLayout(5, PHONE));
+  });
+  const labelled = shapes.flatMap(({ messages }) => messages).filter(({ label }) => label !== '');
+  const roleY = (shapes[0]?.replicas[4]?.textY ?? 0) - 5;
+  expect(labelled).not.toEqual([]);
+  expect(labelled.filter(({ y }) => Math.abs(y - roleY) < 12)).toEqual([]);
+});

@@ -133,6 +133,8 @@ const CLIENT_WIDTH = 44;
 const ROLE_HALF_WIDTH = 64;
 /** The height of a log entry in a narrow picture. A message's label is about as high. */
 export const NARROW_CELL_HEIGHT = 18;
+/** The space between two messages' labels. It also covers their borders, and errors in their estimated widths. */
+const LABEL_GAP = 4;
 /** Fade ranges, as fractions of a message's path. Messages fade in, because several overlap near their sender. */
 const FADE_IN = { from: 0.03, to: 0.17 };
 const FADE_OUT = 0.06;
@@ -147,13 +149,14 @@ export function ringShapes(scene: Scene, layout: Layout): RingShapes {
       : [replicaShape(member, placeDescription(position, layout, partitionBoundary), termLabel, scene, layout)];
   });
   const showsLabels = scene.messagesInFlight.filter(({ label }) => label !== '').length <= MAX_LABELS;
-  const messages = scene.messagesInFlight
+  const allMessages = scene.messagesInFlight
     .filter(
       (message, i, all) =>
         !message.isLost || (message.category !== 'quiet' && !isSuperseded(message, all.slice(i + 1))),
     )
     .map((message) => messageShape(message, layout, partitionBoundary, showsLabels))
-    .map((shape) => (coversLog(shape, replicas, layout) ? { ...shape, label: '' } : shape));
+    .map((shape) => (coversReplicaText(shape, replicas, layout) ? { ...shape, label: '' } : shape));
+  const messages = layout.isNarrow ? hideOverlappingLabels(allMessages) : allMessages;
   const links = linkShapes(scene, layout, partitionBoundary);
   const arcs = scene.members.flatMap((member): ArcShape[] => {
     const { id, timeoutFractionLeft } = member;
@@ -180,15 +183,43 @@ export function placeDescription(
     : position;
 }
 
-/** Whether the message's label would hide a log entry. In a narrow picture, links run through the logs. */
-function coversLog({ x, y, label }: MessageShape, replicas: readonly ReplicaShape[], { isNarrow }: Layout): boolean {
+/** Whether the message's label would hide a role or a log entry. In a narrow picture, links run through both. */
+function coversReplicaText(
+  { x, y, label }: MessageShape,
+  replicas: readonly ReplicaShape[],
+  { isNarrow }: Layout,
+): boolean {
   if (!isNarrow || label === '') return false;
-  // Shapes are computed without a canvas, so this estimates the width that `drawLabel` measures.
-  const halfWidth = label.length * 3.3 + 7;
+  const halfWidth = estimateHalfWidth(label);
   const overlaps = (cell: CellShape): boolean =>
     Math.abs(x - cell.x - cell.width / 2) < halfWidth + cell.width / 2 &&
     Math.abs(y - cell.y - NARROW_CELL_HEIGHT / 2) < NARROW_CELL_HEIGHT + 1;
-  return replicas.some(({ cells }) => cells.some(overlaps));
+  // `textY` is the baseline of the role, whose characters are about 8 pixels wide and 10 high.
+  const coversRole = ({ side, role, term, textX, textY }: ReplicaShape): boolean =>
+    side === 'below' &&
+    role !== '' &&
+    Math.abs(x - textX) < halfWidth + (role.length + term.length) * 4 &&
+    Math.abs(y - textY + 5) < NARROW_CELL_HEIGHT / 2 + 5;
+  return replicas.some((replica) => coversRole(replica) || replica.cells.some(overlaps));
+}
+
+/** Turns a message into a dot while its label would overlap that of an earlier message, in a narrow picture. */
+function hideOverlappingLabels(messages: readonly MessageShape[]): MessageShape[] {
+  const labelled: MessageShape[] = [];
+  return messages.map((shape) => {
+    if (shape.label === '' || shape.opacity <= 0) return shape;
+    const overlaps = ({ x, y, label }: MessageShape): boolean =>
+      Math.abs(x - shape.x) < estimateHalfWidth(label) + estimateHalfWidth(shape.label) + LABEL_GAP &&
+      Math.abs(y - shape.y) < NARROW_CELL_HEIGHT + LABEL_GAP;
+    if (labelled.some(overlaps)) return { ...shape, label: '' };
+    labelled.push(shape);
+    return shape;
+  });
+}
+
+/** Shapes are computed without a canvas, so this estimates the width that `drawLabel` measures in a narrow picture. */
+function estimateHalfWidth(label: string): number {
+  return label.length * 3.3 + 7;
 }
 
 /** Whether a later message on the same link was lost too. Only the last lost message is shown. */

@@ -34,7 +34,7 @@ test.each(LESSONS)(
       ...explanation,
       ...question.options.map(([, , whyNot]) => whyNot),
     ]);
-    for (const text of [...texts, ...lesson.takeaways, ...Object.values(lesson.source)])
+    for (const text of [...texts, ...lesson.takeaways, ...lesson.glossary.flat(), ...Object.values(lesson.source)])
       if (typeof text === 'string') expect(stripTags(html)).toContain(text);
     expect(html).toContain(`<link rel="canonical" href="${SITE_URL}lessons/${id}.html">`);
     expect(pages.get('sitemap.xml')).toContain(`<loc>${SITE_URL}lessons/${id}.html</loc>`);

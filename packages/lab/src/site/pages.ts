@@ -87,7 +87,7 @@ function contentsPage(): Page {
 }
 
 function lessonPage(lesson: AnyLesson, index: number): Page {
-  const { id, guidingQuestion, steps, takeaways, source } = lesson;
+  const { id, guidingQuestion, steps, takeaways, glossary, source } = lesson;
   const next = LESSONS[index + 1];
   const htmlLines = [
     `<p class="where">Lesson ${index + 1} · ${escapeMarkup(lessonTitle(lesson))}</p>`,
@@ -109,6 +109,8 @@ function lessonPage(lesson: AnyLesson, index: number): Page {
     ]),
     '<h2>What to remember</h2>',
     renderList(takeaways),
+    '<h2>What the papers call it</h2>',
+    renderList(glossary.map(([plainWords, term]) => `“${plainWords}”: ${term}`)),
     `<p>Read on: ${escapeMarkup(source.paper)}, ${escapeMarkup(source.section)}.</p>`,
     `<p>The code that runs here: <code>${escapeMarkup(source.file)}</code></p>`,
     ...(next === undefined ? [] : [`<p>Next lesson: ${renderLink(next)}</p>`]),

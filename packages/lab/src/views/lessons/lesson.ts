@@ -82,6 +82,8 @@ interface BaseLesson<Step> {
   readonly guidingQuestion: string;
   readonly steps: readonly Step[];
   readonly takeaways: readonly string[];
+  /** The plain words of the lesson's text, each with the term that papers use for it. */
+  readonly glossary: readonly (readonly [plainWords: string, term: string])[];
   readonly source: Source;
   /** A link to a view in which users can experiment on their own. Default: the Cluster view, with the lesson's run. */
   readonly view?: { readonly link: string; readonly text: string };

@@ -264,6 +264,31 @@ test.each(LESSONS.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s
   }
 });
 
+/** Plain words that many lessons use, each with a part of the term that their glossaries must then have. */
+const COMMON_WORDS = [
+  [/\bsaved?\b/, 'commit'],
+  [/\bhollow\b/, 'uncommitted'],
+  [/\bmajority\b/, 'quorum'],
+  [/network is cut|cuts the network|cut off/, 'partition'],
+  [/\b[A-E] (?:stop|has stopped|was stopped)/, 'crash'],
+  [/\bpatience\b/, 'timeout'],
+  [/\bcomputer/, 'process'],
+] as const;
+
+test.each(LESSONS)('the lesson $id gives the field’s terms for the plain words that it uses', (lesson) => {
+  const stepTexts = lesson.steps.flatMap(({ caption, question, explanation }) => [
+    toPlainText(caption),
+    ...question.options.flatMap(([option, , whyNot = '']) => [option, whyNot]),
+    toPlainText(explanation),
+    question.prompt,
+  ]);
+  const text = [...stepTexts, ...lesson.takeaways].join(' ');
+  const unusedEntries = lesson.glossary.filter(([plainWords]) => !text.toLowerCase().includes(plainWords));
+  expect(unusedEntries).toEqual([]);
+  const terms = lesson.glossary.map(([, term]) => term).join();
+  expect(COMMON_WORDS.filter(([word, term]) => word.test(text) && !terms.includes(term))).toEqual([]);
+});
+
 test.each(LESSONS)('the lesson $id names a file that exists', ({ source: { file } }) => {
   expect(existsSync(new URL(`../../../../../${file}`, import.meta.url)), file).toBe(true);
 });

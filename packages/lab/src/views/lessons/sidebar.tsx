@@ -224,6 +224,12 @@ function LessonSummary({ position: { lesson, lessonNumber } }: { readonly positi
         </a>
       </div>
       <dl class="read-on">
+        <dt>What the papers call it</dt>
+        {lesson.glossary.map(([plainWords, term]) => (
+          <dd key={plainWords}>
+            “{plainWords}”: <b>{term}</b>
+          </dd>
+        ))}
         <dt>Read on</dt>
         <dd>
           {lesson.source.paper}, {lesson.source.section}

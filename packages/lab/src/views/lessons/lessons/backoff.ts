@@ -151,6 +151,13 @@ export const backoff: PictureLesson<'calls'> = {
       },
     },
   ],
+  glossary: [
+    ['wait', 'backoff delay'],
+    ['stay in step', 'synchronized retries'],
+    ['picks its wait at random', 'full jitter'],
+    ['breaks down', 'fails from overload'],
+    ['service stops', 'outage'],
+  ],
   takeaways: [
     'Clients that fail together come back together, and can bring a recovering service down.',
     'Back-off makes each wait longer than the last. That means fewer calls, but they still come in waves.',

@@ -164,6 +164,14 @@ export const breaker: PictureLesson<'calls'> = {
       },
     },
   ],
+  glossary: [
+    ['breaker', 'circuit breaker'],
+    ['hangs', 'is unresponsive'],
+    ['fail at once', 'fail fast'],
+    ['pause', 'reset timeout, or cooldown'],
+    ['three such failures', 'failure threshold'],
+    ['probe', 'trial call'],
+  ],
   takeaways: [
     'Closed: calls pass, and the breaker counts failures. Open: calls fail at once.',
     'Half-open: after a pause, a probe tests the service. Success closes the breaker, and failure opens it for longer.',

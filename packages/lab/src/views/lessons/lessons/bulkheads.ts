@@ -155,6 +155,13 @@ export const bulkheads: PictureLesson<'calls'> = {
       },
     },
   ],
+  glossary: [
+    ['workers', 'thread pool, or connection pool'],
+    ['hangs', 'is unresponsive'],
+    ['all eight wait', 'resource exhaustion'],
+    ['limit', 'concurrency limit'],
+    ['refuses', 'sheds load'],
+  ],
   takeaways: [
     'A service that hangs holds on to the workers, connections or memory of its callers. That stops other work, too.',
     'A bulkhead limits how many calls to one service run at once, so that other work can continue.',

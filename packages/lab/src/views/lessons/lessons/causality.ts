@@ -156,6 +156,14 @@ export const causality: PictureLesson<'clocks'> = {
       },
     },
   ],
+  glossary: [
+    ['computer', 'process, or node'],
+    ['overtakes', 'message reordering'],
+    ['time on the clock', 'physical, or wall-clock, time'],
+    ['clocks differ', 'clock skew'],
+    ['could have led to', 'happened before'],
+    ['delays the effect', 'causal delivery'],
+  ],
   takeaways: [
     'An effect can arrive before its cause. A store with causal consistency delays the effect until its cause has arrived.',
     'A log that is sorted by time can lie, if clocks differ by more than a message’s delay. Sorted by Lamport clocks, each cause appears above its effects.',

@@ -224,6 +224,15 @@ export const chaos: PictureLesson<'seeds'> = {
       },
     },
   ],
+  glossary: [
+    ['break things', 'inject faults'],
+    ['guarantee', 'invariant, or safety property'],
+    ['repeats a run exactly', 'deterministic simulation'],
+    ['before its disk has it', 'acknowledging before fsync'],
+    ['saved', 'committed'],
+    ['stop', 'crash'],
+    ['cut', 'network partition'],
+  ],
   takeaways: [
     'Tests without faults miss bugs in failure handling. So break things at random, and check a guarantee in each run.',
     'In a simulator, a seed repeats a run exactly. Always print the seed of a failure.',

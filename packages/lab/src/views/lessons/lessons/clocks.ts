@@ -170,6 +170,14 @@ export const clocks: PictureLesson<'clocks'> = {
       },
     },
   ],
+  glossary: [
+    ['computer', 'process, or node'],
+    ['time on the clock', 'physical, or wall-clock, time'],
+    ['clocks differ', 'clock skew'],
+    ['count', 'logical time'],
+    ['cause and effect', 'the happened-before relation'],
+    ['change the same thing', 'write conflict'],
+  ],
   takeaways: [
     'Computers’ clocks differ, so timestamps do not tell you what came first.',
     'With Lamport clocks, an effect has a higher number than its cause. But the numbers alone do not prove cause and effect.',

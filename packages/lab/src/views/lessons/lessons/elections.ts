@@ -32,7 +32,7 @@ export const elections: Lesson = {
     {
       name: 'Patience',
       introCues: [untilAllFollow, wait(30)],
-      caption: say`${C} leads. Its messages keep the others patient: the arc around each one shows how much patience is left.`,
+      caption: say`${C} leads. Its messages, called heartbeats, keep the others patient: the arc around each one shows how much patience is left.`,
       question: {
         prompt: 'C stops. What happens?',
         options: [
@@ -53,7 +53,7 @@ export const elections: Lesson = {
         ],
       },
       answerCues: [stop(C), untilElectionStarts, wait(6)],
-      explanation: say`${A} loses patience first. Each replica waits for a random time, so two seldom ask for votes at once.`,
+      explanation: say`${A} loses patience first: its election timeout ends. Each replica waits for a random time, so two seldom ask for votes at once.`,
       claims: {
         'C leads': ({ start: scene }) => leadersWithQuorum(scene).join() === '3',
         'only A is a candidate': ({ end }) => candidateIds(end).join() === '1',
@@ -174,6 +174,16 @@ export const elections: Lesson = {
         'A no longer leads': ({ end }) => member(end, A).role !== 'leader',
       },
     },
+  ],
+  glossary: [
+    ['patience', 'election timeout'],
+    ['keep the others patient', 'reset their election timers with heartbeats'],
+    ['asks whether it may lead', 'pre-vote'],
+    ['asks for votes', 'sends RequestVote, as a candidate'],
+    ['majority', 'quorum'],
+    ['stop', 'crash'],
+    ['cut', 'network partition'],
+    ['noticed that it cannot reach a majority', 'CheckQuorum'],
   ],
   takeaways: [
     'A replica that hears no leader for a while asks for votes.',

@@ -248,6 +248,16 @@ export const figure8: Lesson = {
       },
     },
   ],
+  glossary: [
+    ['write', 'log entry'],
+    ['copies', 'replicates'],
+    ['saved', 'committed'],
+    ['hollow', 'uncommitted'],
+    ['the rule', 'Raft’s commit rule'],
+    ['replaces', 'truncates the log, and overwrites'],
+    ['majority', 'quorum'],
+    ['stop', 'crash'],
+  ],
   takeaways: [
     'A leader only counts copies of writes from its own term.',
     'Once such a write is saved, so is all that comes before it in the log.',

@@ -177,6 +177,16 @@ export const levels: PictureLesson<'registers'> = {
       },
     },
   ],
+  glossary: [
+    ['level', 'consistency model'],
+    ['strong', 'linearizable'],
+    ['old value', 'stale read'],
+    ['sees what you have written or read', 'read your writes, and monotonic reads'],
+    ['says what it knows', 'sends a session token'],
+    ['no answer', 'unavailable'],
+    ['majority', 'quorum'],
+    ['cut', 'network partition'],
+  ],
   takeaways: [
     'Eventual: an answer at once, which may be old.',
     'Causal: never older than what you have seen yourself.',

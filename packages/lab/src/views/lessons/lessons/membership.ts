@@ -200,6 +200,16 @@ export const membership: Lesson = {
       },
     },
   ],
+  glossary: [
+    ['voter list', 'configuration'],
+    ['change the voters', 'membership change, or reconfiguration'],
+    ['both the old and the new voters', 'joint consensus'],
+    ['the logs differ', 'split brain'],
+    ['save', 'commit'],
+    ['majority', 'quorum'],
+    ['stop', 'crash'],
+    ['cut', 'network partition'],
+  ],
   takeaways: [
     'A new member copies the data first. Only then does it get a vote.',
     'If members use different voter lists, two majorities may have no replica in common, and save different writes.',

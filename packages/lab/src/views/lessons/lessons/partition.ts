@@ -147,6 +147,15 @@ export const partition: Lesson = {
       },
     },
   ],
+  glossary: [
+    ['cut', 'network partition'],
+    ['answer everywhere', 'availability'],
+    ['stay consistent', 'linearizability'],
+    ['save different things', 'split brain'],
+    ['saved', 'committed'],
+    ['majority', 'quorum'],
+    ['stop', 'crash'],
+  ],
   takeaways: [
     'Only a side with a majority can save writes.',
     'The other side gives no answer rather than a wrong one.',

@@ -134,6 +134,16 @@ export const paxos: Lesson = {
       },
     },
   ],
+  glossary: [
+    ['leader', 'distinguished proposer'],
+    ['replica', 'acceptor'],
+    ['ballot', 'proposal number'],
+    ['asks for promises', 'phase 1, prepare'],
+    ['copied', 'sent in phase 2, accept'],
+    ['finishes', 'proposes again, until it is chosen'],
+    ['majority', 'quorum'],
+    ['stop', 'crash'],
+  ],
   takeaways: [
     'To lead, a replica needs promises from a majority, for a ballot higher than any used before.',
     'A promise says what was accepted before. The new leader finishes that first.',

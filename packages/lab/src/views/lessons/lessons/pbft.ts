@@ -228,6 +228,16 @@ export const pbft: Lesson = {
       },
     },
   ],
+  glossary: [
+    ['liar', 'Byzantine, or faulty, replica'],
+    ['honest', 'correct, or non-faulty'],
+    ['leader', 'primary'],
+    ['tells each replica about a different write', 'equivocates'],
+    ['three agree', 'a quorum of 2f + 1, for f faults'],
+    ['patience', 'view-change timeout'],
+    ['save', 'commit'],
+    ['majority', 'quorum'],
+  ],
   takeaways: [
     'Tolerating one liar takes four replicas, and two liars take seven: three for each liar, and one more.',
     'Prepare and commit each need three replicas. Any two such groups share an honest one, which never agrees with two different writes.',

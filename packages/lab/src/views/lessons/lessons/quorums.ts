@@ -210,6 +210,16 @@ export const quorums: Lesson = {
       },
     },
   ],
+  glossary: [
+    ['saved', 'committed'],
+    ['hollow', 'uncommitted'],
+    ['majority', 'quorum'],
+    ['copies', 'replicates'],
+    ['stop', 'crash'],
+    ['returns', 'recovers'],
+    ['cut off', 'partitioned'],
+    ['knows less', 'has a less up-to-date log'],
+  ],
   takeaways: [
     'A write is saved once a majority, or quorum, has it: three of five.',
     'A cluster of five can lose any two replicas and keep working.',

@@ -184,6 +184,15 @@ export const reads: Lesson = {
       },
     },
   ],
+  glossary: [
+    ['asks whether it still leads', 'ReadIndex'],
+    ['old answer', 'stale read'],
+    ['lease', 'leader lease'],
+    ['clocks run about equally fast', 'bounded clock drift'],
+    ['saved', 'committed'],
+    ['majority', 'quorum'],
+    ['cut', 'network partition'],
+  ],
   takeaways: [
     'A leader can be replaced without noticing. So its own copy may be old.',
     'Before it answers a read, it asks a majority whether it still leads.',

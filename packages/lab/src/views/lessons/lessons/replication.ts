@@ -161,6 +161,17 @@ export const replication: Lesson = {
       },
     },
   ],
+  glossary: [
+    ['write', 'log entry'],
+    ['one order', 'total order'],
+    ['copy its log', 'log replication, with AppendEntries'],
+    ['where both logs agree', 'the last matching entry'],
+    ['saved', 'committed'],
+    ['hollow', 'uncommitted'],
+    ['majority', 'quorum'],
+    ['stop', 'crash'],
+    ['cut', 'network partition'],
+  ],
   takeaways: [
     'The leader puts all writes in one order, and the others copy its log.',
     'A replica that missed something gets what it lacks.',

@@ -143,6 +143,15 @@ export const retries: PictureLesson<'fleet'> = {
       },
     },
   ],
+  glossary: [
+    ['can answer', 'capacity'],
+    ['pile up', 'queue'],
+    ['gave up', 'timed out'],
+    ['answered in time', 'goodput'],
+    ['retries multiply the calls', 'retry storm, or work amplification'],
+    ['budget', 'retry budget'],
+    ['breaker', 'circuit breaker'],
+  ],
   takeaways: [
     'Retries multiply the calls just when a service is weakest. That can keep it down for good.',
     'A budget limits retries to a small share of all calls. Use one wherever you retry calls.',
