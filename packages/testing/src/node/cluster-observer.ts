@@ -110,10 +110,11 @@ function formatValue(value: unknown): string {
   return text.replace(/\s*\n\s*/g, ' ').replaceAll('`', "'");
 }
 
-/** What was read comes first, so that shortening cuts only the details of how it was served. */
+/** What a register's read returned, and at which level, comes first, so that shortening cuts only other details. */
 function formatResult(result: unknown): string {
-  const dataField = ['entry', 'siblings'].find((field) => Object.hasOwn(Object(result), field));
-  return shorten(formatValue(dataField === undefined ? result : { [dataField]: null, ...(result as object) }));
+  if (!Object.hasOwn(Object(result), 'isDegraded')) return shorten(formatValue(result));
+  const fields = ['level', 'isDegraded', 'entry', 'siblings'].filter((field) => field in (result as object));
+  return shorten(formatValue({ ...Object.fromEntries(fields.map((field) => [field, null])), ...(result as object) }));
 }
 
 function shorten(text: string): string {

@@ -301,7 +301,7 @@ describe('the story of a test with startCluster', () => {
       /m\d becomes the leader in term 2/,
       /calls `put\('a', '1', [^`]*` on m\d again/,
       /crashes m\d.* restarts m\d.* heals the partition/,
-      /gets `\{ entry: \{ key: 'r', text: 'old'/,
+      /gets `\{ level: '\w+', isDegraded: false, entry: \{ key: 'r', text: 'old'/,
     ];
     expect(story).toMatch(new RegExp(steps.map(({ source }) => source).join('.*')));
     expect(story.match(/crashes m\d/g)).toHaveLength(1);
