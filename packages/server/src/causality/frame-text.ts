@@ -1,6 +1,7 @@
 /** Returns a short description of a peer frame for the event log. */
 import { ByteReader, type MemberProtocol, PolderError } from '@polder/core';
-import { type RegisterMessage, readRegisterMessage } from '@polder/core/registers';
+// Every member loads this file. The registers' main entry point would load all their modules into one of SQLite, too.
+import { type RegisterMessage, readRegisterMessage } from '@polder/core/registers/internal';
 import { CHANNELS } from '../base/channels.ts';
 
 export function describeFrame(protocol: MemberProtocol, channel: number, frame: Uint8Array): string {
