@@ -6,6 +6,8 @@ import { connect, type Socket } from 'node:net';
 import type { Connection, ResponseCallback } from './connection.ts';
 
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
+/** The largest requests of any benchmark must end within this time. */
+const CALL_TIMEOUT = '600S';
 const FRAME_HEADER_BYTES = 9;
 const GRPC_HEADER_BYTES = 5;
 const MAX_FRAME_BYTES = 16_384;
@@ -167,6 +169,9 @@ export class Http2Connection implements Connection {
       this.#encodeField(31, 'content-type', 'application/grpc'),
       this.#encodeField(58, 'user-agent', 'polder-bench/1'),
       this.#encodeField(0, 'te', 'trailers'),
+      // Real clients send both, and each costs a member time.
+      this.#encodeField(0, 'hasleader', 'true'),
+      this.#encodeField(0, 'grpc-timeout', CALL_TIMEOUT),
     ];
     const block = Buffer.concat(parts);
     // Do not cache a header block that adds entries to the dynamic table. New entries also shift the indexes of older
