@@ -40,10 +40,12 @@ export interface Usage {
 export interface QueueCommands {
   /** Adds the backlog, and connects its workers without starting them. */
   readonly prepare: { readonly request: Backlog; readonly response: true };
-  /** Runs the prepared workers until the store has recorded the completion of all jobs. */
+  /** Starts the prepared workers. Responds once each has handled a job, or half of the backlog is done. */
+  readonly start: { readonly request: null; readonly response: Timing };
+  /** Responds once the last handler has returned, with the figures since the response to `start`. */
   readonly drain: {
     readonly request: null;
-    readonly response: Timing & { readonly done: number; readonly bytesRead: number };
+    readonly response: Timing & { readonly done: number; readonly bytesRead: number; readonly isEmpty: boolean };
   };
   /** Starts the workers of a backlog without adding its jobs. */
   readonly startWorkers: { readonly request: Backlog; readonly response: true };

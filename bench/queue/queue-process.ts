@@ -7,6 +7,7 @@ import { resolve as resolvePath } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { type Backlog, type QueueSubject, serveCommands, type Timing } from './commands.ts';
+import { DrainProgress } from './drain-progress.ts';
 import { type FlowValue, onJobStarted, runFlow } from './flow-process.ts';
 import { measureUsage, startQueues, startSteadyLoad } from './queue-service.ts';
 
@@ -21,8 +22,8 @@ const { connect } = (await import(clientUrl.href)) as typeof import('@polder/cli
 
 /** Workers that are connected but not yet started. */
 interface WorkerPool {
-  /** Runs the workers until the backlog is empty or time is up. Resolves with the number of recorded completions. */
-  drain(): Promise<number>;
+  /** Runs the workers until the store has recorded the completion of the whole backlog, or time is up. */
+  drain(progress?: DrainProgress): Promise<unknown>;
   close(): Promise<unknown>;
 }
 
@@ -43,24 +44,26 @@ async function connectPolderWorkers(backlog: Backlog): Promise<WorkerPool> {
   const open = (): ReturnType<typeof connect> => connect(endpoints.split(','), { timeout: '30s' });
   const stores = await Promise.all(Array.from({ length: workers }, open));
   return {
-    async drain() {
+    async drain(progress) {
       const stopControllers = stores.map(() => new AbortController());
       const stopAll = (): void => {
         for (const controller of stopControllers) controller.abort();
       };
       const timer = setTimeout(stopAll, limitMs);
       let completedJobs = 0;
-      const handleJob = async ({ value }: { value: FlowValue }): Promise<void> => {
+      const handleJob = async (worker: number, value: FlowValue): Promise<void> => {
         await runJob(backlog, value);
+        progress?.onHandled(worker);
         if (++completedJobs === jobs) stopAll();
       };
       await Promise.all(
         stores.map((store, index) =>
-          store.queue<FlowValue>(queue).work(handleJob, { concurrency, signal: stopControllers[index]?.signal }),
+          store
+            .queue<FlowValue>(queue)
+            .work(({ value }) => handleJob(index, value), { concurrency, signal: stopControllers[index]?.signal }),
         ),
       );
       clearTimeout(timer);
-      return completedJobs;
     },
     close: () => Promise.all(stores.map((store) => store.close())),
   };
@@ -69,14 +72,20 @@ async function connectPolderWorkers(backlog: Backlog): Promise<WorkerPool> {
 async function connectBullmqWorkers(connection: { host: string; port: number }, backlog: Backlog): Promise<WorkerPool> {
   const { Worker } = await import('bullmq');
   const options = { connection, concurrency: backlog.concurrency, autorun: false };
+  let drainProgress: DrainProgress | undefined;
+  const handleJob = async (worker: number, value: FlowValue): Promise<void> => {
+    await runJob(backlog, value);
+    drainProgress?.onHandled(worker);
+  };
   const workers = Array.from(
     { length: backlog.workers },
-    () => new Worker<FlowValue>(backlog.queue, ({ data }) => runJob(backlog, data), options),
+    (_, index) => new Worker<FlowValue>(backlog.queue, ({ data }) => handleJob(index, data), options),
   );
   await Promise.all(workers.map((worker) => worker.waitUntilReady()));
   return {
-    drain: () =>
+    drain: (progress) =>
       new Promise((resolve, reject) => {
+        drainProgress = progress;
         let completedJobs = 0;
         setTimeout(() => resolve(completedJobs), backlog.limitMs);
         for (const worker of workers) {
@@ -149,17 +158,28 @@ const library = await { polder: openPolder, bullmq: openBullmq }[subject as Queu
 let sockets: Socket[] | null = null;
 subscribe('net.client.socket', (message) => sockets?.push((message as { socket: Socket }).socket));
 let pool: WorkerPool;
+let progress: DrainProgress;
+/** Ends when the workers of `start` have stopped. */
+let draining: Promise<unknown> = Promise.resolve();
+const countBytesRead = (): number => (sockets ?? []).reduce((sum, socket) => sum + socket.bytesRead, 0);
 
 serveCommands({
   prepare: async (backlog) => {
     await library.addBacklog(backlog);
     sockets = [];
+    progress = new DrainProgress(backlog);
     pool = await library.connectWorkers(backlog);
     return true;
   },
+  start: async () => {
+    draining = pool.drain(progress);
+    return (await measure(() => Promise.race([progress.started, draining])))[0];
+  },
   drain: async () => {
-    const [timing, done] = await measure(() => pool.drain());
-    return { ...timing, done, bytesRead: (sockets ?? []).reduce((sum, socket) => sum + socket.bytesRead, 0) };
+    const before = { handled: progress.handledCount, bytesRead: countBytesRead() };
+    const [timing] = await measure(() => Promise.race([progress.finished, draining]));
+    const done = progress.handledCount - before.handled;
+    return { ...timing, done, bytesRead: countBytesRead() - before.bytesRead, isEmpty: progress.isFinished };
   },
   startWorkers: async (backlog) => {
     pool = await library.connectWorkers(backlog);
@@ -173,6 +193,7 @@ serveCommands({
     return { ...timing, latenciesMs };
   },
   disconnect: async () => {
+    await draining;
     await pool.close();
     return true;
   },

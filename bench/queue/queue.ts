@@ -28,7 +28,10 @@ type SetupName = keyof typeof WORKER_SETUPS;
 type WorkerSetup = (typeof WORKER_SETUPS)[SetupName];
 
 export interface DrainFigures {
+  /** The rate of running workers. */
   readonly donePerSecond: number;
+  /** The time until every worker had handled a job. */
+  readonly startMs: number;
   /** Processor time per job, from its claim to its completion. */
   readonly clientCpuUs: number;
   readonly serverCpuUs: number;
@@ -120,18 +123,20 @@ async function benchWorkers(
 async function drain({ client, servers }: QueueUnderTest, backlog: Backlog): Promise<DrainFigures> {
   const bytesBefore = await client.send('storedBytes', null);
   await client.send('prepare', backlog);
+  const start = await client.send('start', null);
   const cpuBeforeMs = servers.cpuMs();
-  const { done, seconds, cpuMs, bytesRead } = await client.send('drain', null);
+  const { done, seconds, cpuMs, bytesRead, isEmpty } = await client.send('drain', null);
   const serverCpuMs = servers.cpuMs() - cpuBeforeMs;
   await client.send('disconnect', null);
   const bytesAfter = await client.send('storedBytes', null);
-  const canMeasureStorage = bytesBefore !== null && bytesAfter !== null && done >= backlog.jobs;
+  const canMeasureStorage = bytesBefore !== null && bytesAfter !== null && isEmpty;
   return {
     donePerSecond: done / seconds,
+    startMs: start.seconds * 1_000,
     clientCpuUs: (cpuMs * 1_000) / done,
     serverCpuUs: (serverCpuMs * 1_000) / done,
     bytesRead: bytesRead / done,
-    historyBytes: canMeasureStorage ? (bytesAfter - bytesBefore) / done : null,
+    historyBytes: canMeasureStorage ? (bytesAfter - bytesBefore) / backlog.jobs : null,
   };
 }
 
@@ -139,6 +144,7 @@ function computeMedians(rounds: readonly DrainFigures[]): DrainFigures {
   const historySizes = rounds.flatMap(({ historyBytes }) => historyBytes ?? []);
   return {
     donePerSecond: median(rounds.map(({ donePerSecond }) => donePerSecond)),
+    startMs: median(rounds.map(({ startMs }) => startMs)),
     clientCpuUs: median(rounds.map(({ clientCpuUs }) => clientCpuUs)),
     serverCpuUs: median(rounds.map(({ serverCpuUs }) => serverCpuUs)),
     bytesRead: median(rounds.map(({ bytesRead }) => bytesRead)),
@@ -157,6 +163,8 @@ export function formatQueueTables({ peer, redisVersion: version, rows, load }: Q
     'job, ms',
     'Polder/s',
     'peer/s',
+    'start, ms',
+    'peer',
     'CPU µs: workers',
     'members',
     'CPU / peer: workers',
@@ -189,6 +197,8 @@ function formatCosts(row: WorkersRow): string[] {
     String(row.jobMs),
     formatInteger(polder.donePerSecond),
     peer === undefined ? '' : formatInteger(peer.donePerSecond),
+    formatInteger(polder.startMs),
+    peer === undefined ? '' : formatInteger(peer.startMs),
     formatInteger(polder.clientCpuUs),
     formatInteger(polder.serverCpuUs),
     formatQuotient(polder.clientCpuUs, peer?.clientCpuUs),
