@@ -95,10 +95,11 @@ export async function withMembers<Result>(
   store: ComparedStore,
   ids: readonly number[],
   work: (pids: readonly number[]) => Promise<Result>,
+  program = POLDER,
 ): Promise<Result> {
   const root = temporaryDirectory();
   const children = ids.map((id): ChildProcess => {
-    const command = ['netns', 'exec', `m${id}`, ...buildCommand(store, id, ids, join(root, `m${id}`))];
+    const command = ['netns', 'exec', `m${id}`, ...buildCommand(store, id, ids, join(root, `m${id}`), program)];
     return spawn(...withParentDeathSignal('ip', command), { stdio: 'ignore' });
   });
   const exits = children.map((child) => once(child, 'exit'));
@@ -111,11 +112,17 @@ export async function withMembers<Result>(
   }
 }
 
-function buildCommand(store: ComparedStore, id: number, ids: readonly number[], directory: string): string[] {
+function buildCommand(
+  store: ComparedStore,
+  id: number,
+  ids: readonly number[],
+  directory: string,
+  program: string,
+): string[] {
   if (store === 'polder') {
     const list = ids.map((each) => `m${each}=${each}@${peerHost(each)}:2380/${new URL(clientUrl(each)).host}`).join();
     const flags = ['--name', `m${id}`, '--members', list, '--data', directory, '--log-level', 'fatal'];
-    return [process.execPath, POLDER, 'serve', ...flags];
+    return [process.execPath, program, 'serve', ...flags];
   }
   const peerUrl = (each: number): string => `http://${peerHost(each)}:2380`;
   const list = ids.map((each) => `m${each}=${peerUrl(each)}`).join();

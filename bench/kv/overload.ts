@@ -1,5 +1,6 @@
 /** Offers three members more writes than they can commit, at a fixed rate, through clients with default settings. */
 import { once } from 'node:events';
+import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { isMainThread, parentPort, Worker } from 'node:worker_threads';
@@ -8,7 +9,7 @@ import { etcdVersion } from '@polder/test-support/etcd-process';
 import { callsPerSecond } from '../callers.ts';
 import { formatInteger, markdownTable } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
-import { type ComparedStore, installedStores, readResidentBytes } from './cluster.ts';
+import { type ComparedStore, listContenders, readResidentBytes } from './cluster.ts';
 import { clientUrl, limitBandwidth, readStatus, runInNamespace, setUpNetwork, withMembers } from './namespaces.ts';
 import { limitCpu } from './quota.ts';
 
@@ -21,11 +22,16 @@ const TICK_MS = 20;
 const RECOVERY_MS = 10_000;
 const WARM_UP_MS = 20_000;
 const WARM_UP_CALLERS = 96;
+const CAPACITY_MS = 8_000;
+const CAPACITY_CALLERS = 384;
+/** In place of a row's name, this makes the process measure the capacity. */
+const CAPACITY = 'capacity';
 
 interface Row {
   readonly title: string;
   readonly valueBytes: number;
-  readonly perSecond: number;
+  /** The offered puts per second, or their ratio to what warm members of Polder commit with a tenth of a core. */
+  readonly load: { readonly perSecond: number } | { readonly capacityShare: number };
   readonly isWarm?: true;
   /** Lasts until the members have ended. */
   readonly restrict: (pids: readonly number[]) => void;
@@ -35,13 +41,15 @@ function narrowLinks(): void {
   for (const id of IDS) limitBandwidth(id, '10mbit');
 }
 
-const STARVED = { valueBytes: 256, perSecond: 2_000, restrict: (pids: readonly number[]) => limitCpu(pids, 0.1) };
+const NARROW = { title: '10 Mbit/s, puts of 50 kB', valueBytes: 50_000, restrict: narrowLinks };
+const STARVED = { valueBytes: 256, restrict: (pids: readonly number[]) => limitCpu(pids, 0.1) };
 
 const ROWS: Readonly<Record<string, Row>> = {
-  twice: { title: '10 Mbit/s, 50 puts/s of 50 kB', valueBytes: 50_000, perSecond: 50, restrict: narrowLinks },
-  tenfold: { title: '10 Mbit/s, 250 puts/s of 50 kB', valueBytes: 50_000, perSecond: 250, restrict: narrowLinks },
-  cpu: { ...STARVED, title: 'a tenth of a core, 2,000 puts/s of 256 B', isWarm: true },
-  'cpu-cold': { ...STARVED, title: 'a tenth of a core, 2,000 puts/s of 256 B, cold' },
+  twice: { ...NARROW, load: { perSecond: 50 } },
+  tenfold: { ...NARROW, load: { perSecond: 250 } },
+  cpu: { ...STARVED, title: 'a tenth of a core, puts of 256 B', load: { capacityShare: 2 }, isWarm: true },
+  'cpu-cold': { ...STARVED, title: 'the same, cold', load: { capacityShare: 1 } },
+  'cpu-moderate': { ...STARVED, title: 'the same, cold, at a moderate load', load: { capacityShare: 1 / 4 } },
 };
 
 interface Load {
@@ -61,8 +69,9 @@ interface Measurement extends Load {
 }
 
 export interface OverloadReport extends Measurement {
-  readonly store: ComparedStore;
+  readonly store: ComparedStore | 'other';
   readonly title: string;
+  readonly perSecond: number;
 }
 
 export async function benchOverload(
@@ -71,12 +80,20 @@ export async function benchOverload(
   options: BenchOptions,
 ): Promise<OverloadReport[]> {
   const reports: OverloadReport[] = [];
+  let capacity: Promise<number> | undefined;
   for (const name of selectNames(Object.keys(ROWS), options.rows, '--row')) {
-    const { title } = ROWS[name] as Row;
-    for (const store of installedStores()) {
-      progress(`${store}: ${title}`);
-      const seconds = String(quick ? QUICK_SECONDS : SECONDS);
-      reports.push({ store, title, ...(await runInNamespace<Measurement>(SCRIPT, store, name, seconds)) });
+    const { title, load } = ROWS[name] as Row;
+    const perSecond =
+      'perSecond' in load
+        ? load.perSecond
+        : Math.round(load.capacityShare * (await (capacity ??= runInNamespace<number>(SCRIPT, 'polder', CAPACITY))));
+    for (const contender of listContenders(options.against)) {
+      const { checkout } = contender;
+      const store = checkout === undefined ? (contender.name as ComparedStore) : 'other';
+      progress(`${store}: ${title}, ${perSecond} a second`);
+      const args = [contender.name, name, String(quick ? QUICK_SECONDS : SECONDS), String(perSecond)];
+      if (checkout !== undefined) args.push(resolve(checkout, 'packages/cli/bin/polder.js'));
+      reports.push({ store, title, perSecond, ...(await runInNamespace<Measurement>(SCRIPT, ...args)) });
     }
   }
   return reports;
@@ -104,7 +121,7 @@ function putNext(stores: readonly RemoteStore[], index: number, value: Uint8Arra
 }
 
 /** Resolves after the last try. It runs in a thread of its own, so that its stalls delay no reader. */
-async function offerLoad(row: Row, seconds: number): Promise<Load> {
+async function offerLoad(row: Row, seconds: number, perSecond: number): Promise<Load> {
   const writers = await connectToEach();
   const countLostLocks = await holdLocks(writers, 'writer');
   const value = new Uint8Array(row.valueBytes);
@@ -122,7 +139,7 @@ async function offerLoad(row: Row, seconds: number): Promise<Load> {
   const writes: Promise<void>[] = [];
   const startMs = performance.now();
   for (let elapsed = 0; elapsed < seconds; elapsed = (performance.now() - startMs) / 1_000) {
-    while (writes.length < elapsed * row.perSecond) writes.push(write(writes.length));
+    while (writes.length < elapsed * perSecond) writes.push(write(writes.length));
     await sleep(TICK_MS);
   }
   const goodput = tries.applied / seconds;
@@ -135,6 +152,18 @@ async function offerLoad(row: Row, seconds: number): Promise<Load> {
 async function readTerm(): Promise<number> {
   const statuses = await Promise.all(IDS.map(readStatus));
   return Math.max(...statuses.flatMap((status) => status?.term ?? []));
+}
+
+/** Returns the puts per second of warm, starved members, whose callers wait for each response. */
+async function measureCapacity(pids: readonly number[]): Promise<number> {
+  const stores = await connectToEach();
+  const value = new Uint8Array(STARVED.valueBytes);
+  const put = (index: number): Promise<unknown> => putNext(stores, index, value);
+  await callsPerSecond(put, WARM_UP_CALLERS, WARM_UP_MS);
+  STARVED.restrict(pids);
+  const capacity = await callsPerSecond(put, CAPACITY_CALLERS, CAPACITY_MS);
+  await Promise.allSettled(stores.map((store) => store.close()));
+  return capacity;
 }
 
 async function measure(row: Row, seconds: number, pids: readonly number[]): Promise<Measurement> {
@@ -168,25 +197,31 @@ async function measure(row: Row, seconds: number, pids: readonly number[]): Prom
 
 /** Formats the Markdown table for docs/reference/benchmarks.md. */
 export function formatOverloadTable(reports: readonly OverloadReport[]): string {
-  const rows = reports.map(({ title, store, goodput, tries, reads, lostLocks, newTerms, peakBytes, laterPutMs }) => [
-    title,
-    store === 'polder' ? 'Polder' : `etcd ${etcdVersion()}`,
-    goodput.toFixed(1),
-    `${formatInteger(tries.unknown)} of ${formatInteger(tries.unknown + tries.notApplied)}`,
-    `${reads.filter((isServed) => !isServed).length} of ${reads.length}`,
-    `${lostLocks} of ${2 * IDS.length}`,
-    Number.isFinite(newTerms) ? String(newTerms) : 'no answer',
-    `${formatInteger(peakBytes / 1e6)} MB`,
-    laterPutMs === null ? 'fails' : `${formatInteger(laterPutMs)} ms`,
-  ]);
+  const names = { polder: 'Polder', etcd: `etcd ${etcdVersion()}`, other: 'the other checkout' };
+  const rows = reports.map(
+    ({ title, perSecond, store, goodput, tries, reads, lostLocks, newTerms, peakBytes, laterPutMs }) => [
+      title,
+      formatInteger(perSecond),
+      names[store],
+      goodput.toFixed(1),
+      `${formatInteger(tries.unknown)} of ${formatInteger(tries.unknown + tries.notApplied)}`,
+      `${reads.filter((isServed) => !isServed).length} of ${reads.length}`,
+      `${lostLocks} of ${2 * IDS.length}`,
+      Number.isFinite(newTerms) ? String(newTerms) : 'no answer',
+      `${formatInteger(peakBytes / 1e6)} MB`,
+      laterPutMs === null ? 'fails' : `${formatInteger(laterPutMs)} ms`,
+    ],
+  );
   const failures = ['failed tries with an unknown outcome', 'failed reads', 'lost locks', 'new terms'];
-  return markdownTable(['offered', 'store', 'puts/s', ...failures, 'peak memory', 'a put 10 s later'], rows);
+  return markdownTable(['row', 'offered/s', 'store', 'puts/s', ...failures, 'peak memory', 'a put 10 s later'], rows);
 }
 
-const [, program, store, row = '', seconds] = process.argv;
-if (program === SCRIPT && !isMainThread) parentPort?.postMessage(await offerLoad(ROWS[row] as Row, Number(seconds)));
-else if (program === SCRIPT) {
+const [, script, store, row = '', seconds, perSecond, program] = process.argv;
+if (script === SCRIPT && !isMainThread)
+  parentPort?.postMessage(await offerLoad(ROWS[row] as Row, Number(seconds), Number(perSecond)));
+else if (script === SCRIPT) {
   setUpNetwork(IDS);
-  const run = (pids: readonly number[]) => measure(ROWS[row] as Row, Number(seconds), pids);
-  process.stdout.write(JSON.stringify(await withMembers(store as ComparedStore, IDS, run)));
+  const run = (pids: readonly number[]): Promise<unknown> =>
+    row === CAPACITY ? measureCapacity(pids) : measure(ROWS[row] as Row, Number(seconds), pids);
+  process.stdout.write(JSON.stringify(await withMembers(store as ComparedStore, IDS, run, program)));
 }
