@@ -58,7 +58,8 @@ spec:
           image: polder:0.7.0
           imagePullPolicy: IfNotPresent
           # Pods without requests are starved and evicted first.
-          resources: { requests: { cpu: 500m, memory: 2Gi } }
+          # Without a limit, a member would size its registers and buffers by the whole node's memory.
+          resources: { requests: { cpu: 500m, memory: 2Gi }, limits: { memory: 2Gi } }
           env:
             - { name: POLDER_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: POLDER_CLUSTER, value: prod }

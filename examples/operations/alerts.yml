@@ -8,6 +8,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} does not answer"
+      - alert: PolderMetricsAbsent
+        expr: absent(up{job="polder"})
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus knows no member of the job polder, so no other alert can fire"
       - alert: PolderNoLeader
         expr: etcd_server_has_leader{job="polder"} == 0
         for: 1m

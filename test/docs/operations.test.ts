@@ -94,6 +94,15 @@ describe('the deployment files', () => {
     expect(Object.keys(pod.spec.containers[0].resources.requests)).toEqual(['cpu', 'memory']);
   });
 
+  test('limit the memory to what is requested', () => {
+    const { requests, limits } = pod.spec.containers[0].resources;
+    expect(limits).toEqual({ memory: requests.memory });
+  });
+
+  test('alert if the series of all members are absent', () => {
+    expect(rules).toContain(`expr: absent(up{job="${pod.metadata.labels.job}"})`);
+  });
+
   test('restart members after a reboot, and after any number of failures', () => {
     expect(readRepoFile('examples/deploy/compose.yaml')).toContain('restart: unless-stopped');
     expect(readRepoFile('docs/operations/deployment.md')).toContain('\nStartLimitIntervalSec=0\n');
