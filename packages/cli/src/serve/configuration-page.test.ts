@@ -120,7 +120,7 @@ ${formatTable(['field', 'meaning', 'default'], timing)}
 
 Every write takes at least one round trip between the leader and a majority. Try the defaults first. With round trips of 300 ms there were no spurious elections, and failover took 2 s (three members, each with \`polder slow MEMBER --one-way --delay-ms 150\`).
 
-A leader that is far from the majority [hands over](../concepts/failures.md#a-slow-member) to a member that is nearer. To keep it, start it with \`--auto-transfer false\`.
+A leader that is far from the majority [hands over](../operations/under-stress.md#a-slow-member) to a member that is nearer. To keep it, start it with \`--auto-transfer false\`.
 
 If leaders keep changing although no member fails, set \`heartbeatUs\` to the longest round trip and \`electionTimeoutUs\` to ten times that. Keep
 \`proposalTimeoutUs\` above the length of an election, which can take two election timeouts. For 300 ms, give all members this file:

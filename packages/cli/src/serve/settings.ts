@@ -138,7 +138,7 @@ const MEMBER_SETTINGS = {
     manual: {
       sameOnAllMembers: 'recommended',
       meaning:
-        'Reach a peer [through other members](../concepts/failures.md#partial-partitions) while its link is broken, and relay for them',
+        'Reach a peer [through other members](../operations/under-stress.md#partial-partitions) while its link is broken, and relay for them',
     },
   },
   autoTransfer: {
@@ -149,7 +149,7 @@ const MEMBER_SETTINGS = {
     manual: {
       sameOnAllMembers: 'recommended',
       meaning:
-        'Transfer leadership if this member is [far slower](../concepts/failures.md#a-slow-member) than a follower',
+        'Transfer leadership if this member is [far slower](../operations/under-stress.md#a-slow-member) than a follower',
     },
   },
   leaseReads: {
