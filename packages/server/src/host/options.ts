@@ -97,11 +97,11 @@ export interface EmbeddedOptions {
   readonly listenPeerUrls?: readonly string[];
   /**
    * While the link to a peer is broken, connects to it through other members, and relays for them in turn
-   * (docs/concepts/failures.md). Default: true.
+   * (docs/operations/under-stress.md). Default: true.
    */
   readonly tunnels?: boolean;
   /**
-   * Lets this member transfer its leadership if it is far slower than a follower (docs/concepts/failures.md).
+   * Lets this member transfer its leadership if it is far slower than a follower (docs/operations/under-stress.md).
    * Default: true.
    */
   readonly autoTransfer?: boolean;
