@@ -1,8 +1,9 @@
 /**
  * Holds each version once, encoded, outside the heap, in the order of arrival. That order is the change feed. A version
- * is named by its row, and lives while it has a role. No view of a page leaves this file.
+ * is named by its row, and lives while it has a role or is pinned. No view of a page leaves this file.
  */
 import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
+import { compareUtf8 } from './code-unit-order.ts';
 import { Pages } from './pages.ts';
 import { NONE, Rows } from './rows.ts';
 import { type Dot, TAG, type Tag, VERSION, type Version } from './version.ts';
@@ -16,6 +17,10 @@ export const QUEUED = 4;
 const ROLES = CURRENT | VISIBLE | QUEUED;
 const HAS_SIBLINGS = 8;
 const IS_LARGE = 16;
+/** The higher bits of the flags count the UTF-8 bytes of the key beyond its length, and then the pins. */
+const KEY_EXCESS_SHIFT = 5;
+const KEY_EXCESS_MASK = 2 ** 14 - 1;
+const ONE_PIN = 2 ** 19;
 
 // The columns of a row. The first two belong to `Pages`.
 const FLAGS = 2;
@@ -30,6 +35,8 @@ export const DEFAULT_ARENA_PAGE_BYTES = 64 * 1_024;
 const MAX_INLINE_BYTES = 4 * 1_024;
 /** Pages are about two thirds full when keys are overwritten at random. */
 const PAGE_OVERHEAD_FACTOR = 1.5;
+/** Earlier releases did not count a key's excess. With a higher factor, some of their stores would no longer fit. */
+const KEY_EXCESS_FACTOR = 0.25;
 
 const writer = new ByteWriter(2 * MAX_INLINE_BYTES);
 
@@ -71,11 +78,14 @@ export class Arena {
   append(version: Version): number {
     writer.rewind();
     VERSION.encode(writer, version);
-    const isLarge = writer.length > this.#maxInlineBytes;
+    const bytes = writer.take();
+    const isLarge = bytes.length > this.#maxInlineBytes;
+    const keyExcess = readKeyLength(bytes, 0) - version.key.length;
     const row = this.rows.allocate();
-    if (isLarge) this.#largeVersions.set(row, writer.finish());
-    this.#pages.append(row, isLarge ? EMPTY_BYTES : writer.take());
-    this.rows.setInt(row, FLAGS, (version.siblings === null ? 0 : HAS_SIBLINGS) | (isLarge ? IS_LARGE : 0));
+    if (isLarge) this.#largeVersions.set(row, bytes.slice());
+    this.#pages.append(row, isLarge ? EMPTY_BYTES : bytes);
+    const kind = (version.siblings === null ? 0 : HAS_SIBLINGS) | (isLarge ? IS_LARGE : 0);
+    this.rows.setInt(row, FLAGS, kind | (keyExcess << KEY_EXCESS_SHIFT));
     this.rows.setInt(row, ORIGIN, this.#numberOrigin(version.dot?.origin ?? ''));
     this.rows.setFloat(row, SEQUENCE_FLOAT, version.dot?.sequence ?? 0);
     this.#recentRow = row;
@@ -90,9 +100,9 @@ export class Arena {
     this.#pages.append(row, bytes);
   }
 
-  /** Visits the versions from a position on, like `Pages.scan`. */
+  /** Visits the versions that have a role from a position on, like `Pages.scan`. */
   scan(from: number, visit: (row: number, position: number) => boolean): number | null {
-    return this.#pages.scan(from, visit);
+    return this.#pages.scan(from, (row, position) => this.getRoles(row) === 0 || visit(row, position));
   }
 
   getRoles(row: number): number {
@@ -109,8 +119,18 @@ export class Arena {
     this.freeIfUnused(row);
   }
 
+  /** Keeps a version readable by its row until `unpin`, whatever happens to its roles. */
+  pin(row: number): void {
+    this.rows.setInt(row, FLAGS, this.rows.getInt(row, FLAGS) + ONE_PIN);
+  }
+
+  unpin(row: number): void {
+    this.rows.setInt(row, FLAGS, this.rows.getInt(row, FLAGS) - ONE_PIN);
+    this.freeIfUnused(row);
+  }
+
   freeIfUnused(row: number): void {
-    if (this.getRoles(row) !== 0) return;
+    if (this.getRoles(row) !== 0 || this.rows.getInt(row, FLAGS) >= ONE_PIN) return;
     if (this.#isLarge(row)) this.#largeVersions.delete(row);
     this.#pages.remove(row);
     this.rows.free(row);
@@ -138,20 +158,14 @@ export class Arena {
     return TAG.decode(reader);
   }
 
-  /** Orders the version's key and `key` by code units. UTF-8 has that order only as far as the text is ASCII. */
+  /** Orders the version's key and `key` by code units, which is not the order of their UTF-8. It allocates nothing. */
   compareKey(row: number, key: string): number {
     const isLarge = this.#isLarge(row);
     const bytes = isLarge ? this.#getBytes(row) : this.#pages.getPageBytes(row);
-    let start = isLarge ? 0 : this.#pages.getStart(row);
-    let length = bytes[start++] as number;
-    // The length of the longest key is a varint of two bytes.
-    if (length >= 0x80) length = (length & 0x7f) + ((bytes[start++] as number) << 7);
-    for (let i = 0; i < length && i < key.length; i++) {
-      const byte = bytes[start + i] as number;
-      if (byte >= 0x80) return compareCodeUnits(this.getKey(row), key);
-      if (byte !== key.charCodeAt(i)) return byte - key.charCodeAt(i);
-    }
-    return length - key.length;
+    const start = isLarge ? 0 : this.#pages.getStart(row);
+    const length = readKeyLength(bytes, start);
+    const textStart = start + (length < 0x80 ? 1 : 2);
+    return compareUtf8(bytes, textStart, textStart + length, key);
   }
 
   getPosition(row: number): number {
@@ -179,9 +193,15 @@ export class Arena {
     return this.#isLarge(row) ? this.#getBytes(row).length : this.#pages.getLength(row);
   }
 
-  /** Returns the memory that the version's encoding fills, with its share of the room that is left in pages. */
+  /** Returns the size that counts towards the quota, in which a key has one byte for each code unit. */
+  getQuotaBytes(row: number): number {
+    return this.getSizeBytes(row) - this.#getKeyExcess(row);
+  }
+
+  /** Returns the size that counts towards the memory limit, with the version's share of the room that is left in pages. */
   getMemoryBytes(row: number): number {
-    return this.getSizeBytes(row) * (this.#isLarge(row) ? 1 : PAGE_OVERHEAD_FACTOR);
+    const pageBytes = this.getQuotaBytes(row) * (this.#isLarge(row) ? 1 : PAGE_OVERHEAD_FACTOR);
+    return pageBytes + this.#getKeyExcess(row) * KEY_EXCESS_FACTOR;
   }
 
   save(output: ByteWriter): void {
@@ -209,6 +229,10 @@ export class Arena {
     return (this.rows.getInt(row, FLAGS) & IS_LARGE) !== 0;
   }
 
+  #getKeyExcess(row: number): number {
+    return (this.rows.getInt(row, FLAGS) >> KEY_EXCESS_SHIFT) & KEY_EXCESS_MASK;
+  }
+
   #getBytes(row: number): Uint8Array {
     return this.#isLarge(row) ? (this.#largeVersions.get(row) as Uint8Array) : this.#pages.getView(row);
   }
@@ -219,6 +243,12 @@ export class Arena {
     this.#originNumbers.set(origin, this.#origins.length);
     return this.#origins.push(origin) - 1;
   }
+}
+
+/** The length of the longest key is a varint of two bytes. */
+function readKeyLength(bytes: Uint8Array, offset: number): number {
+  const first = bytes[offset] as number;
+  return first < 0x80 ? first : (first & 0x7f) + ((bytes[offset + 1] as number) << 7);
 }
 
 function copyToSlab(bytes: Uint8Array): Uint8Array {
@@ -234,9 +264,4 @@ function copyToSlab(bytes: Uint8Array): Uint8Array {
 /** Returns a value that a client may keep and change, without the memory that it shares with others. */
 export function detach(value: Uint8Array): Uint8Array {
   return value.length < value.buffer.byteLength ? new Uint8Array(value) : value;
-}
-
-/** Compares strings by code unit, so that the order does not depend on the locale. */
-export function compareCodeUnits(a: string, b: string): number {
-  return a < b ? -1 : a === b ? 0 : 1;
 }

@@ -1,18 +1,16 @@
-import { ByteReader, ByteWriter } from '../base/bytes.ts';
+import { type FieldSerializer, list, orNull, SerializableState, varint } from '../consensus/codecs.ts';
+import { QUEUED } from './arena.ts';
 import {
-  bytes,
-  type FieldSerializer,
-  list,
-  objectCodec,
-  orNull,
-  SerializableState,
-  varint,
-} from '../consensus/codecs.ts';
-import { type Arena, QUEUED } from './arena.ts';
-import { KEY_STATE, type KeyState, STORE_METADATA, type StoreMetadata } from './record.ts';
+  EMPTY_KEY_STATE,
+  KEY_STATE,
+  type KeyState,
+  listVersions,
+  STORE_METADATA,
+  type StoreMetadata,
+} from './record.ts';
 import { NONE } from './rows.ts';
-import type { Table } from './table.ts';
-import { VERSION, type Version } from './version.ts';
+import { addToState, type Table } from './table.ts';
+import { sizeOfVersion, VERSION, type Version } from './version.ts';
 
 export interface CheckpointPiece {
   /** The store's metadata. Set only in the first piece. */
@@ -23,73 +21,84 @@ export interface CheckpointPiece {
   readonly held: readonly KeyState[];
 }
 
-const PREIMAGES = list(bytes);
-/** Preimages share buffers of this size. */
-const PREIMAGE_BUFFER_BYTES = 16 * 1_024;
+/** The pinned rows of a key, each followed by the roles that it had. */
+type PinnedKey = number[];
+
+const KEY_STATES = list(KEY_STATE);
+const VERSIONS = list(VERSION);
 
 /**
  * Reads a point-in-time view of the store, piece by piece, while the store keeps changing. The store announces each
- * change beforehand (copy-on-write), so no step has to copy the whole store. A key is read at its first row.
+ * change beforehand, and the checkpoint pins the versions that it has yet to read, so it copies none. A key is read at
+ * its first row.
  *
- *   feed:  [already read]  #position  [unread, or saved as a preimage]  #end  [later changes]
+ *   feed:  [already read]  #position  [unread, or pinned as a preimage]  #end  [later changes]
  */
 export class Checkpoint extends SerializableState {
+  readonly #table: Table;
   /** The store's metadata, or null once it has been read. */
   #metadata: StoreMetadata | null;
-  /** The encoded states of the keys that changed before they were read. */
-  #changedKeys: Uint8Array[] = [];
-  /** The encoded versions that left the delivery queue before they were read. */
-  #dequeuedVersions: Uint8Array[] = [];
-  #writer: ByteWriter | undefined;
+  /** The keys that changed before they were read. Pins are not saved, so `load` gives decoded states instead. */
+  #changedKeys: (PinnedKey | KeyState)[] = [];
+  /** Likewise, the versions that left the delivery queue before they were read. */
+  #dequeuedVersions: (number | Version)[] = [];
   /** The next feed position to read. */
   #position = 0;
   /** The end of the feed when the checkpoint started. */
   #end: number;
 
-  constructor(metadata: StoreMetadata | null, end: number) {
+  constructor(table: Table, metadata: StoreMetadata | null) {
     super();
+    this.#table = table;
     this.#metadata = metadata;
-    this.#end = end;
+    this.#end = table.arena.end;
   }
 
-  beforeChange(table: Table, slot: number): void {
-    if (table.getChangedAt(slot) < this.#end && this.#isUnread(table.arena, table.getFirstRow(slot)))
-      this.#changedKeys.push(this.#encode((writer) => KEY_STATE.encode(writer, table.getState(slot))));
+  beforeChange(slot: number): void {
+    const table = this.#table;
+    if (table.getChangedAt(slot) >= this.#end || !this.#isUnread(table.getFirstRow(slot))) return;
+    const rows = table.listChain(slot);
+    for (const row of rows) table.arena.pin(row);
+    this.#changedKeys.push(rows.flatMap((row) => [row, table.arena.getRoles(row)]));
   }
 
-  beforeDequeue(arena: Arena, row: number): void {
-    if (this.#isUnread(arena, row))
-      this.#dequeuedVersions.push(this.#encode((writer) => VERSION.encode(writer, arena.decode(row))));
+  beforeDequeue(row: number): void {
+    if (!this.#isUnread(row)) return;
+    this.#table.arena.pin(row);
+    this.#dequeuedVersions.push(row);
   }
 
   /** Returns the next piece, of about `sizeBytes` and `maxKeys` keys. */
-  read(table: Table, sizeBytes: number, maxKeys: number): CheckpointPiece & { readonly isLast: boolean } {
-    const { arena } = table;
+  read(sizeBytes: number, maxKeys: number): CheckpointPiece & { readonly isLast: boolean } {
+    const table = this.#table;
     const piece = { standing: this.#metadata, uncovered: [] as Version[], held: [] as KeyState[] };
     this.#metadata = null;
     let remainingBytes = sizeBytes;
     let remainingKeys = maxKeys;
     const hasRoom = (): boolean => remainingKeys-- > 0 && remainingBytes > 0;
-    const takePreimage = (preimages: Uint8Array[]): ByteReader => {
-      const preimage = preimages.pop() as Uint8Array;
-      remainingBytes -= preimage.length;
-      return new ByteReader(preimage, 'shared');
+    const addKey = (state: KeyState): void => {
+      piece.held.push(state);
+      for (const version of listVersions(state)) remainingBytes -= sizeOfVersion(version);
     };
-    while (this.#changedKeys.length > 0 && hasRoom())
-      piece.held.push(KEY_STATE.decode(takePreimage(this.#changedKeys)));
-    while (this.#dequeuedVersions.length > 0 && hasRoom())
-      piece.uncovered.push(VERSION.decode(takePreimage(this.#dequeuedVersions)));
-    const nextPosition = arena.scan(this.#position, (row, position) => {
+    const addQueued = (version: Version): void => {
+      piece.uncovered.push(version);
+      remainingBytes -= sizeOfVersion(version);
+    };
+    while (this.#changedKeys.length > 0 && hasRoom()) {
+      const preimage = this.#changedKeys.pop() as PinnedKey | KeyState;
+      addKey(this.#decodeKey(preimage));
+      this.#unpin(preimage);
+    }
+    while (this.#dequeuedVersions.length > 0 && hasRoom()) {
+      const preimage = this.#dequeuedVersions.pop() as number | Version;
+      addQueued(this.#decodeVersion(preimage));
+      this.#unpin(preimage);
+    }
+    const nextPosition = table.arena.scan(this.#position, (row, position) => {
       if (position >= this.#end || !hasRoom()) return false;
       const slot = table.findSlotStartingAt(row);
-      if (slot !== NONE && table.getChangedAt(slot) < this.#end) {
-        piece.held.push(table.getState(slot));
-        remainingBytes -= table.getSizeBytes(slot);
-      }
-      if (arena.getRoles(row) & QUEUED) {
-        piece.uncovered.push(arena.decode(row));
-        remainingBytes -= arena.getSizeBytes(row);
-      }
+      if (slot !== NONE && table.getChangedAt(slot) < this.#end) addKey(table.getState(slot));
+      if (table.arena.getRoles(row) & QUEUED) addQueued(table.arena.decode(row));
       return true;
     });
     this.#position = nextPosition ?? this.#end;
@@ -97,24 +106,44 @@ export class Checkpoint extends SerializableState {
     return { ...piece, isLast: this.#position >= this.#end && !hasPreimages };
   }
 
-  #isUnread(arena: Arena, row: number): boolean {
-    const position = arena.getPosition(row);
+  /** Must be called if the checkpoint is abandoned before its last piece. */
+  close(): void {
+    for (const preimage of this.#changedKeys.splice(0)) this.#unpin(preimage);
+    for (const preimage of this.#dequeuedVersions.splice(0)) this.#unpin(preimage);
+  }
+
+  #isUnread(row: number): boolean {
+    const position = this.#table.arena.getPosition(row);
     return position >= this.#position && position < this.#end;
   }
 
-  #encode(write: (writer: ByteWriter) => void): Uint8Array {
-    this.#writer ??= new ByteWriter(PREIMAGE_BUFFER_BYTES);
-    write(this.#writer);
-    return this.#writer.take();
+  #decodeKey(preimage: PinnedKey | KeyState): KeyState {
+    if (!Array.isArray(preimage)) return preimage;
+    let state = EMPTY_KEY_STATE;
+    for (let i = 0; i < preimage.length; i += 2)
+      state = addToState(state, this.#decodeVersion(preimage[i] as number), preimage[i + 1] as number);
+    return state;
+  }
+
+  #decodeVersion(preimage: number | Version): Version {
+    return typeof preimage === 'number' ? this.#table.arena.decode(preimage) : preimage;
+  }
+
+  #unpin(preimage: PinnedKey | KeyState | number | Version): void {
+    const { arena } = this.#table;
+    if (typeof preimage === 'number') arena.unpin(preimage);
+    else if (Array.isArray(preimage)) for (let i = 0; i < preimage.length; i += 2) arena.unpin(preimage[i] as number);
   }
 
   serializeFields(field: FieldSerializer): void {
     this.#metadata = field(orNull(STORE_METADATA), this.#metadata);
-    this.#changedKeys = field(PREIMAGES, this.#changedKeys);
-    this.#dequeuedVersions = field(PREIMAGES, this.#dequeuedVersions);
+    const keys = this.#changedKeys.map((preimage) => this.#decodeKey(preimage));
+    const loadedKeys = field(KEY_STATES, keys);
+    if (loadedKeys !== keys) this.#changedKeys = loadedKeys;
+    const versions = this.#dequeuedVersions.map((preimage) => this.#decodeVersion(preimage));
+    const loadedVersions = field(VERSIONS, versions);
+    if (loadedVersions !== versions) this.#dequeuedVersions = loadedVersions;
     this.#position = field(varint, this.#position);
     this.#end = field(varint, this.#end);
   }
 }
-
-export const CHECKPOINT = objectCodec(() => new Checkpoint(null, 0));

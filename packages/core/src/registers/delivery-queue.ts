@@ -1,6 +1,7 @@
 /** The versions that causal reads cannot see yet, because an earlier write of their origin or a dependency is missing. */
 import type { VectorClock } from '../clocks/index.ts';
-import { type Arena, compareCodeUnits, QUEUED } from './arena.ts';
+import { type Arena, QUEUED } from './arena.ts';
+import { compareCodeUnits } from './code-unit-order.ts';
 import { NONE } from './rows.ts';
 import { SortedIndex } from './sorted-index.ts';
 import { type Dot, dominatesOrEquals, type Version } from './version.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { createSeededRandom } from '../verification/simulation/world/disk.test-support.ts';
-import { compareCodeUnits } from './arena.ts';
+import { compareCodeUnits } from './code-unit-order.ts';
 import { KeyOrder } from './key-order.ts';
 
 const ALPHABET = ['a', 'b', '\0', 'þ', 'ÿ', 'Ā', '\uffee', '😀'];
@@ -31,6 +31,15 @@ it.each([1, 2, 3])('keys stay in the order of their code units while ranges spli
         sorted.filter((key) => key >= first),
       );
   }
+});
+
+it('adding random keys of another script reads only a few other keys each', () => {
+  const below = createSeededRandom(1, 1);
+  const draw = () => `user/${String.fromCharCode(...Array.from({ length: 12 }, () => 0x430 + below(32)))}`;
+  const keys = Array.from({ length: 50_000 }, draw);
+  const { order, reads } = setUp(keys);
+  for (const [slot, key] of keys.entries()) order.add(key, slot);
+  expect(reads.count / keys.length).toBeLessThan(5);
 });
 
 it.each([

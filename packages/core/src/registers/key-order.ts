@@ -7,9 +7,6 @@ import { assert } from '../base/assert.ts';
 import { SortedIndex } from './sorted-index.ts';
 
 const MAX_RANGE_KEYS = 1_024;
-const RANK_UNITS = 6;
-/** A digit of a rank is a code unit plus one, or 0 after the key's end. All larger units share the highest digit. */
-const MAX_DIGIT = 256;
 
 interface Range {
   /** The range holds the keys from this bound up to the bound of the next range. */
@@ -100,15 +97,18 @@ export class KeyOrder {
   }
 }
 
-/** A higher key never has a lower rank than another one with the same prefix. */
+/**
+ * A higher key never has a lower rank than another one with the same prefix. As in arithmetic coding, each code unit
+ * selects a part of the remaining interval. ASCII shares its lower half, and all other units the upper one.
+ */
 function getRank(key: string, prefixLength: number): number {
   let rank = 0;
-  let end = key.length;
-  for (let i = prefixLength; i < prefixLength + RANK_UNITS; i++) {
-    const digit = i < end ? Math.min(key.charCodeAt(i) + 1, MAX_DIGIT) : 0;
-    // The highest digit stands for many units, so what follows it says nothing about the order.
-    if (digit === MAX_DIGIT) end = i;
-    rank = rank * (MAX_DIGIT + 1) + digit;
+  let width = 2 ** 52;
+  for (let i = prefixLength; i < key.length && width >= 1; i++) {
+    const unit = key.charCodeAt(i);
+    const unitWidth = unit < 0x80 ? width / 2 ** 8 : width / 2 ** 17;
+    rank += Math.floor(unit * unitWidth + (unit < 0x80 ? 0 : width / 2));
+    width = unitWidth;
   }
   return rank;
 }

@@ -228,6 +228,31 @@ describe('the memory of versions', () => {
     expect([store.memoryBytes, store.awaitingDependenciesCount]).toEqual([memoryBytes, 1]);
   });
 
+  it('is not copied for a reader of an earlier state, and returns when that reader is closed', () => {
+    const store = createStore();
+    const large = new Uint8Array(5_000);
+    const write = (first: number) =>
+      install(store, ...Array.from({ length: 200 }, (_, i) => plain(`k${i}`, first + i, large)));
+    write(1);
+    const oldBuffers = new Set([...store.keys()].map((key) => store.durableVersion(key)?.value?.buffer));
+    const reader = store.openReader();
+    write(201);
+    const { held } = reader.read(50_000);
+    expect(held.map(({ newest }) => oldBuffers.has(newest?.value?.buffer))).toEqual(Array(10).fill(true));
+    const { pageCount } = store.durable.arena;
+    reader.close();
+    expect(store.durable.arena.pageCount).toBeLessThan(0.7 * pageCount);
+  });
+
+  it('counts a key towards the quota by its length, in any script', () => {
+    const [latin, chinese] = ['a', '字'].map((character) => {
+      const store = createStore();
+      install(store, plain(character.repeat(200), 1, VALUE));
+      return store;
+    }) as [Store, Store];
+    expect([chinese.liveBytes, chinese.checkpointBytes]).toEqual([latin.liveBytes, latin.checkpointBytes + 400]);
+  });
+
   it('frees an expired value that is still queued, and later delivers its tombstone', () => {
     const store = createStore();
     install(store, { ...plain('k', 2, VALUE), expiresAtMs: 5 });

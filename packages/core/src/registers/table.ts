@@ -51,6 +51,7 @@ export class Table {
   /** The keys whose values are all of the kind (plain or siblings) that their bucket does not serve. */
   readonly #mismatchedSlots = new SortedIndex(this.#compareKey);
   #versionBytes = 0;
+  #versionQuotaBytes = 0;
   #versionMemoryBytes = 0;
   /** The last key that was used. One request or record looks its key up several times. */
   #recentKey: string | null = null;
@@ -69,6 +70,10 @@ export class Table {
 
   get sizeBytes(): number {
     return this.#versionBytes + this.size * KEY_CHECKPOINT_BYTES;
+  }
+
+  get quotaBytes(): number {
+    return this.#versionQuotaBytes + this.size * KEY_CHECKPOINT_BYTES;
   }
 
   /** Counts only current versions, so that deleting keys always makes room, and overwriting them takes none. */
@@ -91,7 +96,7 @@ export class Table {
 
   /** Returns the rows of the key's versions. */
   listRows(key: string): number[] {
-    return this.#listChain(this.#findSlot(key));
+    return this.listChain(this.#findSlot(key));
   }
 
   /** Returns the row of the key's newest version without siblings, or NONE. */
@@ -144,28 +149,26 @@ export class Table {
   }
 
   getState(slot: number): KeyState {
-    let { newest, visible, siblings, visibleSiblings } = EMPTY_KEY_STATE;
-    for (let row = this.getFirstRow(slot); row !== NONE; row = this.#getNext(row)) {
-      const roles = this.arena.getRoles(row);
-      const version = this.arena.decode(row);
-      if (version.siblings === null) {
-        if (roles & CURRENT) newest = version;
-        if (roles & VISIBLE) visible = version;
-      } else {
-        if (roles & CURRENT) siblings = [...siblings, version];
-        if (roles & VISIBLE) visibleSiblings = [...visibleSiblings, version];
-      }
-    }
-    return { newest, visible, siblings, visibleSiblings };
+    let state = EMPTY_KEY_STATE;
+    for (let row = this.getFirstRow(slot); row !== NONE; row = this.#getNext(row))
+      state = addToState(state, this.arena.decode(row), this.arena.getRoles(row));
+    return state;
   }
 
   /** Returns the approximate size of a key in a checkpoint. */
   getSizeBytes(slot: number): number {
-    return this.#listChain(slot).reduce((sum, row) => sum + this.arena.getSizeBytes(row), KEY_CHECKPOINT_BYTES);
+    return this.listChain(slot).reduce((sum, row) => sum + this.arena.getSizeBytes(row), KEY_CHECKPOINT_BYTES);
+  }
+
+  /** Returns the rows of a key's current and visible versions. */
+  listChain(slot: number): number[] {
+    const rows: number[] = [];
+    for (let row = this.getFirstRow(slot); row !== NONE; row = this.#getNext(row)) rows.push(row);
+    return rows;
   }
 
   listCurrentRows(slot: number): number[] {
-    return this.#listChain(slot).filter((row) => this.arena.getRoles(row) & CURRENT);
+    return this.listChain(slot).filter((row) => this.arena.getRoles(row) & CURRENT);
   }
 
   getFirstRow(slot: number): number {
@@ -226,7 +229,7 @@ export class Table {
     const slot = this.#findSlot(key);
     if (slot === NONE) return;
     const removesKey = this.listCurrentRows(slot).every(isRemoved);
-    const rows = this.#listChain(slot).filter((row) => removesKey || isRemoved(row));
+    const rows = this.listChain(slot).filter((row) => removesKey || isRemoved(row));
     this.#beginChange(slot);
     if (removesKey) this.#unindexKey(slot, key);
     for (const row of rows) this.#revoke(slot, row, TABLE_ROLES);
@@ -353,6 +356,7 @@ export class Table {
 
   #account(row: number, sign: 1 | -1): void {
     this.#versionBytes += sign * this.arena.getSizeBytes(row);
+    this.#versionQuotaBytes += sign * this.arena.getQuotaBytes(row);
   }
 
   #addSlot(firstRow: number): number {
@@ -403,12 +407,19 @@ export class Table {
     while (this.#getNext(previous) !== row) previous = this.#getNext(previous);
     return previous;
   }
+}
 
-  #listChain(slot: number): number[] {
-    const rows: number[] = [];
-    for (let row = this.getFirstRow(slot); row !== NONE; row = this.#getNext(row)) rows.push(row);
-    return rows;
+/** Returns a key's state with one more version in these roles. */
+export function addToState(state: KeyState, version: Version, roles: number): KeyState {
+  let { newest, visible, siblings, visibleSiblings } = state;
+  if (version.siblings === null) {
+    if (roles & CURRENT) newest = version;
+    if (roles & VISIBLE) visible = version;
+  } else {
+    if (roles & CURRENT) siblings = [...siblings, version];
+    if (roles & VISIBLE) visibleSiblings = [...visibleSiblings, version];
   }
+  return { newest, visible, siblings, visibleSiblings };
 }
 
 function computeDueMs(newest: Version | null, siblings: readonly Version[]): number {

@@ -14,6 +14,7 @@ import {
   type RegisterTiming,
 } from '@polder/core/registers';
 import { asError } from '../base/errors.ts';
+import { findSimulator } from '../base/simulator.ts';
 import { raceDeadline } from '../base/waiting.ts';
 import type { Host } from '../host/host.ts';
 import type { MemberEnvironment } from '../host/options.ts';
@@ -69,14 +70,20 @@ export class RegistersEngine {
     this.#disk = disk;
     if (disk instanceof FileDisk) disk.onLost(fail);
     this.#measuredDisk = new MeasuredDisk(disk);
-    this.#world = new RealWorld({ network, disk: this.#measuredDisk, onFailure: fail });
+    this.#world = new RealWorld({
+      network,
+      disk: this.#measuredDisk,
+      timers: memberHost.options.clock,
+      onFailure: fail,
+    });
     this.#registersHost = new RegistersHost({
       buckets,
       initial: toInitialData(initial),
       member: self.id,
       members: initialMembers,
       directory: disk.identity.directory,
-      hashSeed: randomInt(2 ** 30),
+      // A draw would shift the random numbers of every simulated run.
+      ...(findSimulator() === null && { hashSeed: randomInt(2 ** 30) }),
       world: this.#world,
       timing: TIMING,
       waitsUntilJoined: true,
