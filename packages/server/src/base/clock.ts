@@ -1,5 +1,4 @@
 /** The server's time. Components get a clock, so that tests can run them under virtual time. */
-import { startTimer } from './timers.ts';
 
 export type Cancel = () => void;
 
@@ -25,21 +24,15 @@ export function clampTimerMs(timeoutMs: number): number {
 export const SYSTEM_CLOCK: Clock = {
   nowMs: () => performance.now(),
   wallMs: () => Date.now(),
-  after: (delayMs, callback, kind) =>
-    startTimer('setTimeout', callback, (onTime) => {
-      const timer = setTimeout(onTime, clampTimerMs(delayMs));
-      if (kind === 'background') timer.unref();
-      // Only the function that belongs to this `setTimeout` can clear its timer.
-      return clearTimeout.bind(undefined, timer);
-    }),
-  every: (intervalMs, task) =>
-    startTimer('setInterval', task, (onTime) => clearInterval.bind(undefined, setInterval(onTime, intervalMs).unref())),
-  soon: (callback) => void startTimer('setImmediate', callback, startImmediate),
+  after(delayMs, callback, kind) {
+    const timer = setTimeout(callback, clampTimerMs(delayMs));
+    if (kind === 'background') timer.unref();
+    // Only the function that belongs to this `setTimeout` can clear its timer, and a test may replace both meanwhile.
+    return clearTimeout.bind(undefined, timer);
+  },
+  every(intervalMs, task) {
+    const timer = setInterval(task, intervalMs).unref();
+    return clearInterval.bind(undefined, timer);
+  },
+  soon: (callback) => void setImmediate(callback),
 };
-
-function startImmediate(callback: () => void): Cancel {
-  setImmediate(callback);
-  return ignore;
-}
-
-function ignore(): void {}

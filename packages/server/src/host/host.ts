@@ -120,7 +120,12 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const network = { ...replicaChannel, flush: () => this.links.tcp?.flush() };
     this.membershipService = this.#newMembershipService();
     this.membership = new MembershipClient(this);
-    this.#world = new RealWorld({ network, disk, onFailure: (error) => this.#fail(asError(error)) });
+    this.#world = new RealWorld({
+      network,
+      disk,
+      timers: this.options.clock,
+      onFailure: (error) => this.#fail(asError(error)),
+    });
     this.#driver = newDriver(this.options, {
       directory: disk.identity.directory,
       world: this.#world,
@@ -172,7 +177,11 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       const fileSystem = telemetry.disk.instrument(environment.fileSystem ?? realFileSystem);
       disk = await openDisk(options, fileSystem, environment.volumes?.consensus);
       const backupId = disk instanceof FileDisk ? await readBackupId(disk, fileSystem) : NO_BACKUP;
-      const hostOptions = { ...withRecordedId(options, disk.identity), backupId };
+      const hostOptions = {
+        ...withRecordedId(options, disk.identity),
+        backupId,
+        clock: environment.clock ?? options.clock,
+      };
       host = new Host(hostOptions, telemetry, disk, createMachineBinding, environment);
       await host.#open(onLoadFailed);
       return host;

@@ -25,9 +25,10 @@ import {
   type Validator,
   WELL_FORMED_STRING,
 } from '../base/arguments.ts';
-import { type Clock, SYSTEM_CLOCK } from '../base/clock.ts';
+import type { Clock } from '../base/clock.ts';
 import { LISTEN_URLS_VALIDATOR, type ListenAddress, parseListenUrl } from '../base/listen-url.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
+import { createMemberClock } from '../base/member-clock.ts';
 import type { EventLogOptions } from '../causality/member-event-log.ts';
 import type { FileSystem } from '../storage/disk/file-system.ts';
 import type { StateKind } from '../storage/disk/state-kind.ts';
@@ -147,6 +148,8 @@ type AnyDriverOptions = DriverOptions<unknown, unknown, unknown, unknown>;
 /** Dependencies and settings that tests override. */
 export interface MemberEnvironment {
   readonly fileSystem?: FileSystem;
+  /** Replaces the clock of the resolved options. */
+  readonly clock?: Clock;
   /** The disks of a member without a data directory. Default: new ones. */
   readonly volumes?: Readonly<Record<'consensus' | 'registers', MemoryVolume>>;
   readonly createStorage?: (options: LmdbStorageOptions) => MemberStorage;
@@ -319,7 +322,7 @@ export function resolveOptions(
     members,
     timing,
     logger,
-    clock: SYSTEM_CLOCK,
+    clock: createMemberClock(),
     certificates,
     signer,
   };

@@ -6,6 +6,7 @@ import { ANYTHING, checkArgument, createValidator, DURATION, fields, WAIT_OPTION
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { toMs } from '../../base/duration.ts';
 import { abortError, OperationError } from '../../base/errors.ts';
+import { createMemberClock } from '../../base/member-clock.ts';
 import { sleep, withDeadline } from '../../base/waiting.ts';
 import { type HostedMember, VIEW_LOG } from '../../host/hosted-member.ts';
 import { LocalNetwork, type NetworkConditions } from '../../host/local-network.ts';
@@ -114,6 +115,8 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
   readonly #network = new LocalNetwork();
   readonly #kind: ClusterKind<Client, Command>;
   readonly #slots = new Map<string, Slot<Client>>();
+  /** All starts share it, so that a member which recovers under fake timers outlasts them. */
+  readonly #clock = createMemberClock();
   readonly #observer = createClusterObserver();
   #isClosed = false;
 
@@ -233,7 +236,10 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
     const members = this.names.map((each, index) => ({ name: each, id: index + 1 }));
     const volumes = { consensus: new MemoryVolume(), registers: new MemoryVolume() };
     const start = async (): Promise<HostedMember> => {
-      const member = await this.#kind.start({ ...options, name, members, network: this.#network }, { volumes });
+      const member = await this.#kind.start(
+        { ...options, name, members, network: this.#network },
+        { volumes, clock: this.#clock },
+      );
       if (this.#observer !== undefined) observeMember(this.#observer, member);
       // A member also stops by itself, for example if its state machine throws.
       void member.stopped.then(() => {

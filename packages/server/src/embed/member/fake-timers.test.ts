@@ -6,6 +6,13 @@ afterEach(() => void vi.useRealTimers());
 const TIMING = { electionTimeoutUs: 200_000, heartbeatUs: 20_000 };
 const PATIENT = { timeout: '20s' };
 
+async function settle<Value>(work: Promise<Value>): Promise<Value> {
+  const isSettled = { value: false };
+  const result = work.finally(() => (isSettled.value = true));
+  while (!isSettled.value) await vi.advanceTimersByTimeAsync(5);
+  return result;
+}
+
 test.each([0, 3_000])(
   'a cluster writes and elects again after a write under fake timers that advance by %i ms',
   async (advanceMs) => {
@@ -30,12 +37,6 @@ test.each([0, 3_000])(
 
 test('advancing fake timers expires a lease of a cluster that started under them', async () => {
   vi.useFakeTimers();
-  const settle = async <Value>(work: Promise<Value>): Promise<Value> => {
-    const isSettled = { value: false };
-    const result = work.finally(() => (isSettled.value = true));
-    while (!isSettled.value) await vi.advanceTimersByTimeAsync(5);
-    return result;
-  };
   const cluster = await settle(startCluster({ timing: TIMING }));
   const holder = cluster.client('m1');
   await settle(holder.put('a', 'b', { lease: await settle(holder.lease({ ttl: '5s' })) }));
@@ -45,4 +46,34 @@ test('advancing fake timers expires a lease of a cluster that started under them
   await vi.advanceTimersByTimeAsync(10_000);
   expect((await settle(cluster.client('m2').get('a'))).entry).toBeNull();
   await settle(cluster.close());
+});
+
+test('a shared cluster follows the fake timers of one test after another, and outlasts a restart under them', async () => {
+  await using cluster = await startCluster({ timing: TIMING });
+  for (const value of ['1', '2', '3']) {
+    vi.useFakeTimers();
+    await settle(cluster.fail('m2').then(() => cluster.recover('m2')));
+    await settle(
+      cluster
+        .client('m1')
+        .put('a', value, PATIENT)
+        .catch(() => cluster.client('m1').put('a', value)),
+    );
+    vi.useRealTimers();
+  }
+  expect((await cluster.client('m2').get('a', PATIENT)).entry?.text).toBe('3');
+});
+
+test('a cluster that started under fake timers ends with them, and leaves those of the next test alone', async () => {
+  await using shared = await startCluster({ members: 1 });
+  vi.useFakeTimers();
+  await settle(startCluster({ timing: TIMING }));
+  vi.useRealTimers();
+  await shared.client('m1').put('a', 'b', PATIENT);
+  await shared.close();
+  vi.useFakeTimers();
+  const own = await settle(startCluster({ members: 1 }));
+  await settle(own.close());
+  await vi.runAllTimersAsync();
+  expect(vi.getTimerCount()).toBe(0);
 });

@@ -14,7 +14,7 @@ import {
   scaleRandom,
   type World,
 } from '@polder/core';
-import { type Cancel, SYSTEM_CLOCK } from '../../base/clock.ts';
+import { type Cancel, SYSTEM_CLOCK, type Clock as Timers } from '../../base/clock.ts';
 
 /** The driver's interface for receiving events. The `on…` methods only queue events. */
 export interface EventSink {
@@ -29,6 +29,7 @@ export interface EventSink {
 
 export class RealClock implements Clock {
   readonly #onWake: () => void;
+  readonly #timers: Timers;
   #deadlineUs = Number.POSITIVE_INFINITY;
   #cancelTimer: Cancel | null = null;
   #timerDeadlineUs = Number.POSITIVE_INFINITY;
@@ -37,7 +38,8 @@ export class RealClock implements Clock {
   #offsetUs = 0;
   #lastUs = 0;
 
-  constructor(onWake: () => void) {
+  constructor(onWake: () => void, timers = SYSTEM_CLOCK) {
+    this.#timers = timers;
     this.#onWake = onWake;
   }
 
@@ -67,7 +69,7 @@ export class RealClock implements Clock {
   #arm(): void {
     const delayMs = Math.ceil((this.#deadlineUs - this.monotonicUs()) / 1_000);
     this.#timerDeadlineUs = this.#deadlineUs;
-    this.#cancelTimer = SYSTEM_CLOCK.after(delayMs, () => this.#onTimer());
+    this.#cancelTimer = this.#timers.after(delayMs, () => this.#onTimer());
   }
 
   #cancel(): void {
@@ -104,6 +106,8 @@ export interface RealWorldOptions {
   readonly network: Network;
   readonly disk: Disk & { onComplete(deliver: (token: number, result: DiskResult) => void): void };
   readonly random?: Random;
+  /** Starts the ticks and the timer. */
+  readonly timers?: Timers;
   /** Called if a tick throws, which is a bug. No more events are delivered, so the member must shut down. */
   readonly onFailure: (error: unknown) => void;
 }
@@ -114,6 +118,7 @@ export class RealWorld implements World {
   readonly disk: Disk;
   readonly random: Random;
   readonly #onFailure: (error: unknown) => void;
+  readonly #timers: Timers;
   #sink: EventSink | null = null;
   #isTickScheduled = false;
   #isWakeDue = false;
@@ -124,10 +129,11 @@ export class RealWorld implements World {
     this.disk = options.disk;
     this.random = options.random ?? new RealRandom();
     this.#onFailure = options.onFailure;
+    this.#timers = options.timers ?? SYSTEM_CLOCK;
     this.clock = new RealClock(() => {
       this.#isWakeDue = true;
       this.scheduleTick();
-    });
+    }, this.#timers);
     options.disk.onComplete((token, result) => this.dispatch((sink) => sink.onDisk(token, result)));
   }
 
@@ -165,7 +171,7 @@ export class RealWorld implements World {
   scheduleTick(): void {
     if (this.#isTickScheduled || this.#isStopped) return;
     this.#isTickScheduled = true;
-    SYSTEM_CLOCK.soon(() => this.#tick());
+    this.#timers.soon(() => this.#tick());
   }
 
   /** Stops the delivery of events to the driver. */
