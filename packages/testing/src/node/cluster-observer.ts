@@ -3,10 +3,9 @@
  * files, so a story shows only what this class reports.
  */
 import { inspect } from 'node:util';
-import type { ProgramAction } from '@polder/core/simulator';
-import type { Host, ReportAction } from '../runtime/host.ts';
+import { promiseHooks } from 'node:v8';
+import type { Host } from '../runtime/host.ts';
 
-type Details = Omit<Extract<ProgramAction, { type: 'recipe' }>, 'type' | 'data'>;
 type Method = (...args: unknown[]) => unknown;
 
 /** The recipes report their own steps. */
@@ -27,6 +26,7 @@ export class ClusterObserver {
   readonly #host: Host;
   /** The calls whose last outcome is unknown, without the member that got them. */
   readonly #unknownCalls = new Set<string>();
+  #watchers: WeakMap<object, Promise<unknown>> | null = null;
 
   constructor(host: Host) {
     this.#host = host;
@@ -34,18 +34,15 @@ export class ClusterObserver {
 
   /** Reports what the program does to the cluster, such as `crashes m1`. A story never omits such a step. */
   reportFault(phrase: string): void {
-    report(this.#host.createCallSiteReporter(), () => phrase, { isFault: true });
+    this.#host.createCallSiteReporter()?.({ type: 'recipe', data: phrase, isFault: true });
   }
 
   /** Reports what a member of the cluster does by itself, such as `becomes the leader`. */
   reportMember(name: string, phrase: string): void {
-    report(this.#host.createCallSiteReporter(), () => phrase, { subject: name, isNotable: true });
+    this.#host.createCallSiteReporter()?.({ type: 'recipe', data: phrase, subject: name, isNotable: true });
   }
 
-  /**
-   * Makes a client report each call and its outcome, and returns it. It awaits the same promises whether or not a story
-   * is being recorded, so that recording does not change the run.
-   */
+  /** Makes a client report each call and its outcome while a story is being recorded, and returns it. */
   observeClient<Client extends object>(member: string, client: Client, path = ''): Client {
     for (const [name, value] of Object.entries(client)) {
       if (name === 'registers') this.observeClient(member, value as object, 'registers.');
@@ -60,19 +57,22 @@ export class ClusterObserver {
   }
 
   #call(member: string, name: string, method: Method, args: unknown[]): unknown {
-    const reporter = this.#host.createCallSiteReporter();
-    const fullCall = reporter === null ? '' : `${name}(${args.map(formatValue).join(', ')})`;
+    const report = this.#host.createCallSiteReporter();
+    if (report === null) return method(...args);
+    const fullCall = `${name}(${args.map(formatValue).join(', ')})`;
     const call = shorten(fullCall);
     const isRepeated = this.#unknownCalls.delete(fullCall);
-    report(reporter, () => `calls \`${call}\` on ${member}${isRepeated ? ' again' : ''}`, { isNotable: isRepeated });
-    const onValue = <Value>(value: Value): Value => {
-      report(reporter, () => `gets \`${formatResult(value)}\` for \`${call}\` from ${member}`);
-      return value;
-    };
+    report({
+      type: 'recipe',
+      data: `calls \`${call}\` on ${member}${isRepeated ? ' again' : ''}`,
+      isNotable: isRepeated,
+    });
+    const onValue = (value: unknown): void =>
+      report({ type: 'recipe', data: `gets \`${formatResult(value)}\` for \`${call}\` from ${member}` });
     const onError = (error: unknown): never => {
-      const isUnknown = Object(error).outcome === 'unknown';
-      if (isUnknown && reporter !== null) this.#unknownCalls.add(fullCall);
-      report(reporter, () => `sees \`${call}\` on ${member} fail with ${formatError(error)}`, { isNotable: isUnknown });
+      const isNotable = Object(error).outcome === 'unknown';
+      if (isNotable) this.#unknownCalls.add(fullCall);
+      report({ type: 'recipe', data: `sees \`${call}\` on ${member} fail with ${formatError(error)}`, isNotable });
       throw error;
     };
     let result: unknown;
@@ -81,21 +81,33 @@ export class ClusterObserver {
     } catch (error) {
       return onError(error);
     }
-    if (typeof Object(result).then === 'function') return (result as Promise<unknown>).then(onValue, onError);
-    if (!(Symbol.asyncIterator in Object(result) && 'next' in Object(result))) return onValue(result);
-    const iterator = result as AsyncIterator<unknown>;
-    const next = iterator.next.bind(iterator);
-    const onNext = (step: IteratorResult<unknown>): IteratorResult<unknown> => {
-      if (step.done !== true) onValue(step.value);
-      return step;
-    };
-    return Object.assign(iterator, { next: () => next().then(onNext, onError) });
+    if (typeof Object(result).then === 'function') return this.#watch(result as Promise<unknown>, onValue, onError);
+    if (Symbol.asyncIterator in Object(result) && 'next' in Object(result)) {
+      const next = (result as AsyncIterator<unknown>).next.bind(result);
+      const onNext = (step: IteratorResult<unknown>): void => void (step.done === true || onValue(step.value));
+      return Object.assign(result as object, { next: () => this.#watch(next(), onNext, onError) });
+    }
+    onValue(result);
+    return result;
   }
-}
 
-/** The phrase is formatted only while a story is being recorded. */
-function report(reporter: ReportAction | null, formatPhrase: () => string, details: Details = {}): void {
-  reporter?.({ type: 'recipe', data: formatPhrase(), ...details });
+  /**
+   * Returns the same promise, because another one would settle later. Watching it counts as handling its rejection, so
+   * the watcher's own promise stays unhandled until the program handles the original.
+   */
+  #watch<Value>(
+    promise: Promise<Value>,
+    onValue: (value: Value) => void,
+    onError: (error: unknown) => never,
+  ): Promise<Value> {
+    if (this.#watchers === null) {
+      const watchers = (this.#watchers = new WeakMap());
+      const stop = promiseHooks.onInit((_, parent) => void watchers.get(parent)?.catch(() => undefined));
+      this.#host.afterRun(async () => void stop());
+    }
+    this.#watchers.set(promise, promise.then(onValue, onError));
+    return promise;
+  }
 }
 
 function formatError(error: unknown): string {

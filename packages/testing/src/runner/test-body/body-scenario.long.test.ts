@@ -322,6 +322,18 @@ describe('the story of a test with startCluster', () => {
     expect(story).not.toContain('key50');
   });
 
+  test('comes from a run in which promises settle as they do without a story', async () => {
+    const story = await tellStory(`
+      const call = cluster.client('m1').registers.status();
+      let ticks = 0;
+      let isDone = false;
+      call.then(() => (isDone = true));
+      for (; !isDone && ticks < 1000; ticks++) await null;
+      throw new Error('settled after ' + ticks);`);
+    const [headline, step] = story.match(/settled after \d+/g) ?? [];
+    expect(step).toBe(headline ?? 'a number of ticks');
+  });
+
   test('still reports a rejection that nobody handles', async () => {
     const story = await tellStory(`await cluster.fail('m1'); cluster.client('m1').put('a', '1', { timeout: 10 });`);
     expect(story).toMatch(/fail with \w+: it was not applied.* throws .* The test fails/);
