@@ -69,3 +69,19 @@ test('a call that fails because of a later delay names the election timeout, and
   advised.run('10s');
   expect(advised.put(1, 'x', '1').revision).toBe(2);
 });
+
+test('a cluster that is healed of an initial delay of 200 ms has a leader after two seconds', () => {
+  for (let seed = 1; seed <= 10; seed++) {
+    const healed = cluster(3, { seed, delay: '200ms' });
+    healed.run('1s');
+    healed.setNetworkConditions({});
+    healed.run('2s');
+    expect(healed.leader(), `seed ${seed}`).not.toBe(0);
+  }
+});
+
+test('a call to a crashed member does not blame the delay', () => {
+  const simulation = cluster(3, { delay: '60ms' });
+  simulation.crash(1);
+  expect(() => simulation.put(1, 'x', '1')).toThrow(/reaches a majority\.$/);
+});

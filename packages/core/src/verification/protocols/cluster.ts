@@ -67,15 +67,15 @@ export function cluster(
 
 /**
  * A candidate waits for at most two election timeouts, so from a delay of one timeout on, no vote returns in time. The
- * heartbeat then becomes as long as the delay. All other clusters keep their timing, and so the runs of their seeds.
+ * timeout then becomes two round trips, which still elects soon. All other clusters keep the runs of their seeds.
  */
 function scaleTiming(delayUs: number, voterCount: number): Timing | undefined {
   const { electionTimeoutUs, heartbeatUs, proposalTimeoutUs } = FAST_TIMING as Timing;
   if (delayUs < electionTimeoutUs || voterCount === 1) return undefined;
-  const scale = (timeUs: number): number => Math.round((timeUs * delayUs) / heartbeatUs);
+  const scale = (timeUs: number): number => Math.round((timeUs * 4 * delayUs) / electionTimeoutUs);
   return {
     electionTimeoutUs: scale(electionTimeoutUs),
-    heartbeatUs: delayUs,
+    heartbeatUs: scale(heartbeatUs),
     proposalTimeoutUs: scale(proposalTimeoutUs),
   };
 }

@@ -40,14 +40,14 @@ export function checkRequest(kind: 'propose' | 'read', request: KvRequest): void
 
 /**
  * Runs the simulation until a request is answered. Like the client, it repeats a request that had no effect. `send`
- * returns a function that looks up the outcome. `advice` replaces the usual one in the error of a failed request.
+ * returns a function that looks up the outcome. `advice` ends the error of a failed request.
  */
 export function runCall(
   simulation: Simulation<StoreTypes>,
   kind: 'propose' | 'read',
   send: () => () => StoreOutcome | undefined,
   options: CallOptions,
-  advice: string | null,
+  advice: string,
 ): Extract<KvResult, { type: 'ok' }>['response'] {
   checkArgument(CALL_OPTIONS, options, 'options', CALL_USAGE);
   const endUs = simulation.nowUs + toMicroseconds(options.timeout ?? '5s', 'timeout', CALL_USAGE);
@@ -62,17 +62,13 @@ export function runCall(
     }
     const wasRefused = outcome.reason !== 'Unknown' && outcome.reason !== 'Timeout';
     if (!wasRefused || simulation.nowUs + RETRY_US >= endUs)
-      throw callError(
-        outcome.reason,
-        wasRefused || kind === 'read',
-        advice ?? 'Ask a running member that reaches a majority.',
-      );
+      throw callError(outcome.reason, wasRefused || kind === 'read', advice);
     simulation.run(RETRY_US);
   }
 }
 
 function callError(code: string, isNotApplied: boolean, advice: string): PolderError {
   const effect = isNotApplied ? 'It had no effect' : 'It may still take effect';
-  const message = `The member could not complete the request (${code}). ${effect}. ${advice}`;
+  const message = `The member could not complete the request (${code}). ${effect}. Ask a running member that reaches a majority.${advice}`;
   return Object.assign(new PolderError(code, message), { outcome: isNotApplied ? 'notApplied' : 'unknown' });
 }

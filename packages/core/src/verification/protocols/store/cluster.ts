@@ -151,16 +151,18 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
   /** Explains the 0 that `leader` returns. */
   override member(id: number): ReturnType<Simulation<StoreTypes>['member']> {
     if (id !== 0) return super.member(id);
-    const advice = this.#findDelayProblem() ?? "Let a majority elect one first, as with run('2s').";
+    const seconds = Math.max(2, Math.ceil((4 * this.#electionTimeoutUs) / 1_000_000));
+    const advice = `Let a majority elect one first, as with run('${seconds}s').${this.#describeLongDelay()}`;
     throw new PolderError('InvalidArgument', `There is no leader now, so leader() has returned 0. ${advice}`);
   }
 
-  /** Returns advice if a round trip outlasts the election timeout. A delay is also a fault, so setting one never throws. */
-  #findDelayProblem(): string | null {
+  /** Returns '' unless a round trip outlasts the election timeout. A delay is also a fault, so setting one never throws. */
+  #describeLongDelay(): string {
     const { latency } = this.network.conditions;
     const delayUs = latency?.type === 'uniform' ? latency.minUs : 0;
-    if (2 * delayUs <= this.#electionTimeoutUs) return null;
-    const problem = `The delay of ${delayUs / 1_000} ms is too long for the election timeout of ${this.#electionTimeoutUs / 1_000} ms`;
+    if (2 * delayUs <= this.#electionTimeoutUs) return '';
+    const verb = delayUs < this.#electionTimeoutUs ? 'may be' : 'is';
+    const problem = ` The delay of ${delayUs / 1_000} ms ${verb} too long for the election timeout of ${this.#electionTimeoutUs / 1_000} ms`;
     return `${problem}. Shorten it, or create the cluster with { timing: { electionTimeoutUs: ${10 * delayUs} } }.`;
   }
 
@@ -212,7 +214,7 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
       const id = this.#submit(member, kind, request);
       return () => this.#outcomes.get(id);
     };
-    return runCall(this, kind, send, options, this.#findDelayProblem());
+    return runCall(this, kind, send, options, this.member(member).process === null ? '' : this.#describeLongDelay());
   }
 
   /** Sends a write. Returns a request ID to pass to `outcome()`. */
