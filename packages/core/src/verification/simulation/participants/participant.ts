@@ -28,14 +28,17 @@ export interface Participant<M extends Message> {
   onStored?(name: string): void;
 }
 
+// biome-ignore lint/suspicious/noExplicitAny: `unknown` would need a cast at each use.
+type Untyped = any; // oxlint-disable-line typescript/no-explicit-any
+
 /** What `this` is in the methods of an object literal that `create` returns. */
 interface ParticipantThis<M extends Message, State> extends Participant<M> {
   /** The second type allows `this.state as Json`, which TypeScript would refuse if `State` is an interface. */
-  get state(): State | (State & { readonly [name: string]: Json });
+  get state(): unknown extends State ? Untyped : State | (State & { readonly [name: string]: Json });
   /** `State` may describe only the part that the invariants read. */
   set state(value: unknown);
-  // biome-ignore lint/suspicious/noExplicitAny: the participant's own methods, whose types are not known here.
-  [method: string]: any; // oxlint-disable-line typescript/no-explicit-any
+  /** The participant's own methods. */
+  [method: string]: Untyped;
 }
 
 /**
@@ -86,7 +89,7 @@ export type MemberOutput<M extends Message> =
   | { readonly to: 0; readonly message?: undefined; readonly operation: ClientOperation; readonly value: Json };
 
 /** Options of `participants`. */
-export interface ParticipantsOptions<M extends Message, State> {
+export interface ParticipantsOptions<M extends Message, State, OwnState = State> {
   /** The name of the protocol, and by default of its scenario in traces. */
   readonly name: string;
   /** Number of members, from 1 to 31. Their IDs are 1 to n. */
@@ -94,7 +97,7 @@ export interface ParticipantsOptions<M extends Message, State> {
   /** All message types. Traces use them as labels. */
   readonly messages: readonly M['type'][];
   /** Creates a member. Called at each start, and whenever a saved run is loaded. */
-  readonly create: (self: Self<M>) => Participant<M> & ThisType<ParticipantThis<M, State>>;
+  readonly create: (self: Self<M>) => Participant<M> & ThisType<ParticipantThis<M, OwnState>>;
   /** Invariants, checked after every event and during model checking. Each returns true or describes the violation. */
   readonly always?: readonly StateInvariant<State>[];
   /**

@@ -39,7 +39,19 @@ export interface ParticipantTypes {
  *
  * @param options The protocol's name, its members and message types, and its invariants.
  */
+export function participants<M extends Message, State, _Inferred>(
+  options: ParticipantsOptions<M, State, unknown>,
+): Protocol<ParticipantTypes>;
+/**
+ * With type arguments, `this.state` has the type `State`. An inferred `State` may be only what one invariant reads, so
+ * the signature above, which two type arguments cannot select, leaves `this.state` untyped.
+ *
+ * @param options The protocol's name, its members and message types, and its invariants.
+ */
 export function participants<M extends Message, State = unknown>(
+  options: ParticipantsOptions<M, State>,
+): Protocol<ParticipantTypes>;
+export function participants<M extends Message, State>(
   options: ParticipantsOptions<M, State>,
 ): Protocol<ParticipantTypes> {
   checkArgument(
