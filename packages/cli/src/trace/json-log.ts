@@ -7,8 +7,8 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 const JSON_START = /^[ \t]*(?:\[\s*[{\]]|\{\s*")/m;
 /** Matches a ShiViz pattern in the first line. */
 const SHIVIZ_HEADER = /^.*\(\?<clock>/;
-/** Matches a process name before its clock. In JSON, a word in that place has a quote or is only punctuation. */
-const SHIVIZ_CLOCK_LINE = /^(?:\d+ )?(?![[\]},]+ )[^\s"]+ \{/m;
+/** Matches a process name before its clock. In JSON, a word in that place is a key with its colon, or only punctuation. */
+const SHIVIZ_CLOCK_LINE = /^(?:\d+ )?(?![[\]},]+ )(?:[^\s"]+|"[^\s"]+") \{/m;
 
 /** Whether the text is JSON. The start alone cannot tell, because an event's text in a ShiViz log may be JSON too. */
 export function isJsonLog(text: string): boolean {

@@ -268,6 +268,11 @@ test.each([
   expect(await run('summary', path)).toMatchObject({ code: 2, progress: expect.stringMatching(message) });
 });
 
+test('reads a log with JSON texts and quoted process names as ShiViz', async () => {
+  const { out } = await run('summary', writeLog('{"msg":"a"}\n"a" {"\\"a\\"":1}\n'), '--json');
+  expect(JSON.parse(out)).toMatchObject([{ processes: [{ process: '"a"', events: 1 }] }]);
+});
+
 test('rejects an empty JSON array', async () => {
   const result = await run('summary', writeLog('[]'));
   expect(result).toMatchObject({ code: 2, progress: expect.stringContaining('array is empty') });

@@ -160,7 +160,7 @@ export const bulkheads: PictureLesson<'calls'> = {
     ['hangs', 'is unresponsive'],
     ['all eight wait', 'resource exhaustion'],
     ['limit', 'concurrency limit'],
-    ['refuses', 'sheds load'],
+    ['the bulkhead refuses', 'it sheds load'],
   ],
   takeaways: [
     'A service that hangs holds on to the workers, connections or memory of its callers. That stops other work, too.',

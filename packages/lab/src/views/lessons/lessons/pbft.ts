@@ -236,7 +236,7 @@ export const pbft: Lesson = {
     ['three agree', 'a quorum of 2f + 1, for f faults'],
     ['patience', 'view-change timeout'],
     ['save', 'commit'],
-    ['majority', 'quorum'],
+    ['majority', 'a quorum that tolerates only crashes'],
   ],
   takeaways: [
     'Tolerating one liar takes four replicas, and two liars take seven: three for each liar, and one more.',
