@@ -120,12 +120,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const network = { ...replicaChannel, flush: () => this.links.tcp?.flush() };
     this.membershipService = this.#newMembershipService();
     this.membership = new MembershipClient(this);
-    this.#world = new RealWorld({
-      network,
-      disk,
-      timers: this.options.clock,
-      onFailure: (error) => this.#fail(asError(error)),
-    });
+    this.#world = new RealWorld({ network, disk, timers: options.clock, onFailure: (bug) => this.#fail(asError(bug)) });
     this.#driver = newDriver(this.options, {
       directory: disk.identity.directory,
       world: this.#world,
