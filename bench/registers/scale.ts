@@ -161,7 +161,7 @@ export function formatScaleTable(report: ScaleReport): string {
       compare('restart', ({ restartSeconds }) => `${formatCompact(restartSeconds)} s`),
       compare('restart, in CPU time', ({ restartCpuSeconds }) => `${formatCompact(restartCpuSeconds)} s`),
       alone('restart, until the key-value store serves', `${formatCompact(restart.kvSeconds)} s`),
-      alone('heap per key, afterwards', `${formatInteger(report.heapBytesPerKey)} bytes`),
+      alone('heap and buffers per key, afterwards', `${formatInteger(report.heapBytesPerKey)} bytes`),
       alone('longest pause, in CPU time', `${formatInteger(report.pauseMs)} ms`),
       alone('longest pause with a full garbage collection', `${formatInteger(report.fullGcPauseMs)} ms`),
       alone('elections', String(report.elections)),
