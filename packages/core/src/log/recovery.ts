@@ -58,6 +58,9 @@ const REPAIR_CODEC = record<Repair>({
   mayBeDamage: bool,
 });
 
+/** Takes the entries in place of the recovered state. */
+export type EntrySink = Pick<EntryReader, 'add' | 'dropThrough'> & { readonly firstIndex: number };
+
 export class Recovery extends SerializableState {
   readonly hardState = new HardState();
   segments: Segment[] = [];
@@ -66,16 +69,16 @@ export class Recovery extends SerializableState {
   lastAppendOffset = 0;
   repair: Repair = { type: 'none', segment: 0, offset: 0, mayBeDamage: false };
   /** If set, it notes where the entries are, and the recovered state has none. */
-  readonly #entryReader: EntryReader | null;
+  readonly #entrySink: EntrySink | null;
   readonly #rules: LogRules;
   #entries: Entry[] = [];
   /** Accepted Paxos proposals by index. */
   #acceptedByIndex = new Map<number, AcceptedProposal>();
   #chosenIndex = 0;
 
-  constructor(rules: LogRules, entryReader: EntryReader | null = null) {
+  constructor(rules: LogRules, entrySink: EntrySink | null = null) {
     super();
-    this.#entryReader = entryReader;
+    this.#entrySink = entrySink;
     this.#rules = rules;
   }
 
@@ -112,8 +115,8 @@ export class Recovery extends SerializableState {
     const state = this.hardState;
     const entries = this.#entries.filter((entry) => entry.index > state.snapshotIndex);
     // The snapshot may be known only from a segment's first batch.
-    this.#entryReader?.dropThrough(state.snapshotIndex);
-    const firstIndex = this.#entryReader?.firstIndex ?? entries[0]?.index;
+    this.#entrySink?.dropThrough(state.snapshotIndex);
+    const firstIndex = this.#entrySink?.firstIndex ?? entries[0]?.index;
     if (firstIndex !== undefined && firstIndex !== state.snapshotIndex + 1) {
       const segment = defined(this.segments[0], 'a log with entries has a segment');
       throw corruptLogError(segment.id, 0, `begins with entry ${firstIndex}, after a gap: older segments are missing`);
@@ -207,13 +210,13 @@ export class Recovery extends SerializableState {
   #addBatch(batch: Batch, segment: Segment): void {
     this.#advanceBatchSequence(batch);
     this.#decode(batch, () => {
-      const reader = new ByteReader(batch.payload, this.#entryReader === null ? 'copied' : 'shared');
+      const reader = new ByteReader(batch.payload, this.#entrySink === null ? 'copied' : 'shared');
       while (reader.remaining > 0) {
         const record = readRecord(reader);
         this.hardState.apply(record);
         segment.lastIndex = Math.max(segment.lastIndex, entryIndex(record));
         if (record.type === 'entry') {
-          if (!(this.#entryReader?.add(record.entry, batch) ?? this.#addEntry(record.entry))) {
+          if (!(this.#entrySink?.add(record.entry, batch) ?? this.#addEntry(record.entry))) {
             const problem = `holds entry ${record.entry.index}, but the preceding entry is missing`;
             throw corruptLogError(batch.segment, batch.offset, problem);
           }
@@ -257,7 +260,7 @@ export class Recovery extends SerializableState {
    * - Below `term`: the log conflicts with the snapshot, because terms never decrease along a log.
    */
   #addSnapshot(index: number, term: number): void {
-    this.#entryReader?.dropThrough(index);
+    this.#entrySink?.dropThrough(index);
     const first = this.#entries[0];
     if (first === undefined) return;
     const entryAtIndex = this.#entries[index - first.index];
