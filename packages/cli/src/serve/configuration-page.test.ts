@@ -118,7 +118,7 @@ ${formatTable(['field', 'meaning', 'default'], timing)}
 
 ## Members in several regions
 
-Every write takes at least one round trip between the leader and a majority. Try the defaults first. With round trips of 300 ms there were no spurious elections, and failover took 2 s (three members, each with \`polder slow MEMBER --one-way --delay-ms 150\`).
+Every write takes at least one round trip between the leader and a majority. Try the defaults first. To try round trips of 300 ms, run \`polder slow MEMBER --one-way --delay-ms 150\` for each member of a local cluster.
 
 A leader that is far from the majority [hands over](../operations/under-stress.md#a-slow-member) to a member that is nearer. To keep it, start it with \`--auto-transfer false\`.
 
@@ -129,7 +129,7 @@ If leaders keep changing although no member fails, set \`heartbeatUs\` to the lo
 { "timing": { "heartbeatUs": 300000, "electionTimeoutUs": 3000000, "proposalTimeoutUs": 15000000 } }
 \`\`\`
 
-The price is a longer pause when the leader stops responding: 6 s in the same test.
+The price is a longer pause when the leader stops responding: one to two election timeouts.
 `;
   await expect(page).toMatchFileSnapshot('../../../../docs/reference/configuration.md');
 });
