@@ -261,3 +261,17 @@ describe('the memory of versions', () => {
     expect([countRows(store), store.vector.get('1#1'), store.visibleVersion('k')?.value]).toEqual([2, 2, null]);
   });
 });
+
+it('a deleted sibling that no vector covers counts as collected, and is offered to no peer (REG29)', () => {
+  const store = createStore();
+  const tag = tagAt(1);
+  const siblings: SiblingSet = DottedVersionVectorSet.new(VectorClock.empty, '2#2', { tag, value: new Uint8Array(1) });
+  // The origin's first write was lost with its disk, so this one waits in the queue for ever.
+  const sibling = { ...plain('s', 1, null), tag, dot: { origin: '2#2', sequence: 2 }, siblings };
+  const tombstone = { ...plain('s', 1, null), tag: tagAt(2), siblings: siblings.discard(siblings.join()) };
+  apply(store, { type: 'joined', collected: null });
+  install(store, sibling, tombstone);
+  apply(store, { type: 'collect', tombstones: store.collectableTombstones('s', store.vector) });
+  expect([store.keyCount, store.vector.get('2#2'), store.wasCollected(sibling)]).toEqual([0, 0, true]);
+  expect(store.readFeedPage(0, VectorClock.empty, 10).versions).toEqual([]);
+});

@@ -22,12 +22,9 @@ describe('the registers under random faults', () => {
     expect(report).toMatchObject({ violations: [], stopped: 1, faults: { truncate: 1 } });
   });
 
-  it.each([
-    ['repairs itself', 152, 0],
-    ['stops if it keeps a deleted sibling that no vector covers', 412, 1],
-  ])('a member whose log ends before a collected tombstone %s (REG29)', (_, from, stopped) => {
-    const report = generalRegisters().run({ seeds: 1, from });
-    expect(report).toMatchObject({ violations: [], stopped, faults: { truncate: 1 } });
+  it('a member whose log ends before a collected tombstone repairs itself (REG29)', () => {
+    const report = generalRegisters().run({ seeds: 1, from: 152 });
+    expect(report).toMatchObject({ violations: [], stopped: 0, faults: { truncate: 1 } });
   });
 
   it('peers refetch everything from a member whose log lost its latest boot record', () => {
