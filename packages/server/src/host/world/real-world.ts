@@ -33,7 +33,7 @@ export class RealClock implements Clock {
   #deadlineUs = Number.POSITIVE_INFINITY;
   #cancelTimer: Cancel | null = null;
   #timerDeadlineUs = Number.POSITIVE_INFINITY;
-  /** A test's fake timers replace `hrtime` with one that has another origin. The offset lets time go on regardless. */
+  /** A test's fake timers replace `hrtime` with one that has another origin. The offset keeps time from going back. */
   #hrtime = process.hrtime;
   #offsetUs = 0;
   #lastUs = 0;
@@ -46,7 +46,7 @@ export class RealClock implements Clock {
   monotonicUs(): number {
     const [seconds, nanoseconds] = process.hrtime();
     const sourceUs = seconds * 1_000_000 + Math.floor(nanoseconds / 1_000);
-    if (process.hrtime !== this.#hrtime) this.#offsetUs = this.#lastUs - sourceUs;
+    if (process.hrtime !== this.#hrtime) this.#offsetUs = Math.max(0, this.#lastUs - sourceUs);
     this.#hrtime = process.hrtime;
     this.#lastUs = sourceUs + this.#offsetUs;
     return this.#lastUs;
