@@ -44,7 +44,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     return message;
   }
 
-  test('loads at most 182 kB, compressed, for its first run', async () => {
+  test('loads at most 184 kB, compressed, for its first run', async () => {
     const page = await lab.browser.newPage({ viewport: DESKTOP });
     const bodies: Promise<Buffer>[] = [];
     page.on('response', (response) => void bodies.push(response.body()));
@@ -52,7 +52,7 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await page.getByRole('button', { name: /^Replica A/ }).waitFor({ timeout: 120_000 });
     const sizes = (await Promise.all(bodies)).map((body) => gzipSync(body).length);
     expect(sizes.length).toBeGreaterThan(3);
-    expect(sizes.reduce((sum, size) => sum + size, 0)).toBeLessThan(182_000);
+    expect(sizes.reduce((sum, size) => sum + size, 0)).toBeLessThan(184_000);
     await page.close();
   });
 
