@@ -1,5 +1,5 @@
 /**
- * Checks the score in docs/reference/gallery.md: how many known bugs in npm packages the simulator detects. Each detected bug
+ * Checks the score in README.md: how many known bugs in npm packages the simulator detects. Each detected bug
  * must violate an invariant before its upstream fix, but not after.
  */
 import { existsSync, readFileSync } from 'node:fs';
@@ -33,7 +33,6 @@ const SYMPTOMS: Readonly<Record<string, RegExp>> = {
   'redis-semaphore': /Lost mutex/,
 };
 
-const page = read('../../docs/reference/gallery.md');
 const readme = read('README.md');
 const ROW = /^\| \[`([\w-]+)`\]\(\S+\) \| `(\S+)` (\S+), \[(\S+)\]\(.* \| (found|\[missed\]\(#misses\)) \|$/gm;
 const rows = [...readme.matchAll(ROW)].map(([, name = '', packageName, buggyVersion, fixedVersion, result]) => ({
@@ -51,10 +50,10 @@ test('the README lists every bug with the versions that are installed', () => {
   expect(rows).toMatchObject(installedVersions);
 });
 
-test('the score in docs/reference/gallery.md equals the number of bugs that this test detects', () => {
+test('the score in README.md equals the number of bugs that this test detects', () => {
   const detectedBugs = rows.filter(({ isFound }) => isFound).map(({ name }) => name);
   expect(detectedBugs).toEqual(Object.keys(SYMPTOMS));
-  expect(page).toContain(`**${detectedBugs.length} of ${rows.length}**`);
+  expect(readme).toContain(`**${detectedBugs.length} of ${rows.length}**`);
 });
 
 describe.skipIf(!isInstalled)('a fixed bug (needs `npm ci --ignore-scripts` in examples/gallery)', () => {

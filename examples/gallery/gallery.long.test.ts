@@ -1,6 +1,6 @@
 /**
- * Reproduces each entry of docs/reference/gallery.md. Vitest's `--update` writes the seeds and failure reports to this
- * folder's README. Set POLDER_FULL_SEEDS=1 for that, so that each search starts at seed 1.
+ * Reproduces each entry of this folder's README. Vitest's `--update` writes the seeds and failure reports
+ * into it. Set POLDER_FULL_SEEDS=1 for that, so that each search starts at seed 1.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

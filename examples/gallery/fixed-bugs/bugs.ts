@@ -1,4 +1,4 @@
-/** Scenarios for the fixed bugs in docs/reference/gallery.md. The same scenario runs before and after each fix. */
+/** Scenarios for the fixed bugs in ../README.md. The same scenario runs before and after each fix. */
 import {
   crash,
   directWorkload,
