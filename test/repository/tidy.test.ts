@@ -44,7 +44,7 @@ describe('the source tree', () => {
 
 /**
  * The layers of each package, from top to bottom. A folder may import only from the layers below its own. See
- * docs/internals/architecture.md.
+ * CONTRIBUTING.md.
  */
 const LAYERS = {
   resilience: [
@@ -94,10 +94,8 @@ describe.each(Object.entries(LAYERS))('the folders of %s', (name, layers) => {
     expect(productionFiles.filter((path) => findLayer(path) < 0)).toEqual([]);
   });
 
-  test('are listed in docs/internals/architecture.md with their layers', () => {
-    const [, table = ''] = readRepoFile('docs/internals/architecture.md').split(
-      `\`packages/${name}/src\`, highest row first:`,
-    );
+  test('are listed in CONTRIBUTING.md with their layers', () => {
+    const [, table = ''] = readRepoFile('CONTRIBUTING.md').split(`\`packages/${name}/src\`, highest row first:`);
     const documentedRows = [...(table.split('\n\n')[1] ?? '').matchAll(/^\| (\d) \| `([\w-]+)` \|/gm)];
     expect(documentedRows.map(([, row, folder]) => `${row} ${folder}`)).toEqual(
       layers.flatMap((row, index) => row.map((folder) => `${index + 1} ${folder}`)),
