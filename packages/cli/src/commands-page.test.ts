@@ -23,23 +23,6 @@ const USUAL_EXIT_CODES = [
   '3  no cluster found, or no member answers',
 ];
 
-const DAILY_COMMANDS_TABLE = `| to | run |
-|---|---|
-| [start a cluster](#polder-up) on this machine | \`polder up --members 3\` |
-| [show the leader](#polder-status) and member health | \`polder status\` |
-| [write](#polder-put) a key | \`polder put app/colour blue\` |
-| [read](#polder-get) keys | \`polder get app/ --prefix\` |
-| [watch](#polder-watch) keys | \`polder watch app/ --prefix\` |
-| [delete](#polder-del) a key | \`polder del app/colour\` |
-| [run a command under a lock](#polder-lock) | \`polder lock deploy -- ./deploy.sh\` |
-| [inspect job queues](#polder-queues) | \`polder queues\` |
-| [make a backup](#polder-snapshot-save) | \`polder snapshot save backup.polder\` |
-| [check a backup](#polder-snapshot-status) | \`polder snapshot status backup.polder\` |
-| [list the members](#polder-member-list) | \`polder member list\` |
-| [change the leader](#polder-transfer) | \`polder transfer\` |
-| [replace a member](#polder-member-replace) | \`polder member replace m2\` |
-`;
-
 const terminal = { data() {}, bytes() {}, progress() {}, style: (_: unknown, text: string) => text };
 const program = await buildProgram(undefined, terminal, () => {});
 
@@ -56,15 +39,13 @@ function isGroup(command: Command): boolean {
   return command.commands.length > 0 && command.options.length === 0;
 }
 
-const optionKey = ({ flags, description }: Option): string => `${flags} ${description}`;
+const optionKey = ({ flags, description, argChoices }: Option): string => `${flags} ${description} ${argChoices}`;
 const allOptions = withSubcommands(program).flatMap(({ options }) => options);
 /** The flags that configure a member. docs/reference/configuration.md describes them. */
 const settings = addMemberFlags(new Command()).options.map(optionKey);
 const isConnectionFlag = ({ helpGroupHeading }: Option): boolean => helpGroupHeading === CONNECTION_FLAGS_HEADING;
 const isSetting = (option: Option): boolean => settings.includes(optionKey(option));
-/** A flag with choices stays with each command, because only a command's help lists the choices. */
 const isCommon = (option: Option): boolean =>
-  option.argChoices === undefined &&
   !isConnectionFlag(option) &&
   allOptions.filter((other) => !isConnectionFlag(other) && optionKey(other) === optionKey(option)).length >=
     COMMON_FLAG_MIN_COMMANDS;
@@ -119,7 +100,10 @@ function formatOptions(options: readonly Option[]): string {
   const help = Object.assign(new Help(), HELP_LAYOUT, { helpWidth: WIDTH_COLUMNS });
   const unique = [...new Map(options.map((option) => [optionKey(option), option])).values()];
   const width = Math.max(...unique.map(({ flags }) => flags.length));
-  return codeBlock(unique.map(({ flags, description }) => help.formatItem(flags, width, description, help)).join('\n'));
+  // The usage lines have the defaults, which differ between commands.
+  const describe = ({ description, argChoices }: Option): string =>
+    argChoices === undefined ? description : `${description}: ${argChoices.join(', ')}`;
+  return codeBlock(unique.map((option) => help.formatItem(option.flags, width, describe(option), help)).join('\n'));
 }
 
 function codeBlock(text: string): string {
@@ -164,8 +148,6 @@ function renderCommandsPage(): string {
     '# Commands\n',
     '`npm run commands` generates this page from the output of `polder COMMAND --help`.',
     'In a source checkout, use `npx polder`. Results go to stdout, and progress and errors to stderr.\n',
-    `## Daily commands\n\n${DAILY_COMMANDS_TABLE}`,
-    '## All commands\n',
     ...tableOfContents,
     '\nEach command’s usage line lists its [common flags](#common-flags), with their defaults. `CONNECTION` stands for the',
     '[connection flags](#connection-flags). A command lists only the exit codes that differ from the [usual ones](#exit-codes-and-environment).\n',
