@@ -8,7 +8,6 @@ import { MAX_REQUEST_BYTES, MAX_TXN_OPS } from '@polder/core/kv';
 import { formatTable } from '@polder/test-support/markdown';
 import { Command, type Option } from 'commander';
 import { expect, test } from 'vitest';
-import { FLAGS } from '../../../../test/etcd/notes.ts';
 import { addMemberFlags } from './program.ts';
 import { findUnknownVariables, resolveServeConfig } from './serve-config.ts';
 import { SECTIONS, SETTINGS, variableOf } from './settings.ts';
@@ -32,19 +31,6 @@ const DEFAULT_SUFFIX = / \(default: (.*)\)$/;
 const documentedDefault = (option?: Option): string | undefined => DEFAULT_SUFFIX.exec(option?.description ?? '')?.[1];
 const fields = Object.values(SECTIONS).flatMap((section) => Object.keys(section));
 
-/** Returns etcd's equivalent flags, according to test/etcd/notes.ts. */
-function etcdEquivalent(field: string, flag = field): string {
-  const differingFlags = FLAGS.filter(
-    ([, verdict, note]) => verdict === 'different' && note?.match(`^Use \\[?\`${flag}\``),
-  );
-  if (differingFlags.length > 0)
-    return differingFlags.flatMap(([names]) => names.split(' ').map((name) => `\`--${name}\``)).join('<br>');
-  const isShared = FLAGS.some(
-    ([names, verdict]) => verdict !== 'only Polder' && names.split(' ').includes(flag.slice(2)),
-  );
-  return isShared ? 'same name' : 'none';
-}
-
 function buildRow(field: string, { manual: note = {} }: (typeof SETTINGS)[string]): string[] {
   const option = findOption(field);
   const spellings = option === undefined ? [field] : [option.long, variableOf(option.flags), field];
@@ -55,7 +41,6 @@ function buildRow(field: string, { manual: note = {} }: (typeof SETTINGS)[string
     (note.meaning ?? help.replace(/^./, (letter) => letter.toUpperCase())) + choices,
     note.default ?? documentedDefault(option) ?? (option?.required === false ? 'off' : 'none'),
     note.sameOnAllMembers ?? 'no',
-    etcdEquivalent(field, option?.long),
   ];
 }
 
@@ -83,7 +68,7 @@ test('the defaults stated in the CLI help match the actual defaults', () => {
 });
 
 test('docs/reference/configuration.md is up to date (if not, run: npm run commands)', async () => {
-  const headers = ['flag<br>variable<br>field', 'meaning', 'default', 'must match on all members', 'in etcd'];
+  const headers = ['flag<br>variable<br>field', 'meaning', 'default', 'must match on all members'];
   const sections = Object.entries(SECTIONS).map(([heading, notes]) => {
     const rows = Object.entries(notes).map(([field, note]) => buildRow(field, note));
     return `### ${heading}\n\n${formatTable(headers, rows)}`;
@@ -102,7 +87,7 @@ values, and warns about unknown variables that begin with \`POLDER_\`, except th
 
 ## Settings
 
-Sizes are given in bytes. A setting without a flag can only be given in the file.
+Sizes are given in bytes. A setting without a flag can only be given in the file. Most flags have the same names as etcd's; [these differ](etcd.md#flags).
 
 \`--members\` has the form \`name=id@peerHost:peerPort/clientHost:clientPort,…\`. The file also takes a list of objects with these fields.
 
