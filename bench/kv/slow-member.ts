@@ -15,6 +15,7 @@ import {
   limitBandwidth,
   pauseRepeatedly,
   runInNamespace,
+  setLinkBroken,
   setUpNetwork,
   withMembers,
 } from './namespaces.ts';
@@ -110,6 +111,8 @@ async function measure(row: Row, isLeader: boolean, pids: readonly number[]): Pr
   const slowMs = await Promise.all(stores.map((store) => measureMedianMs(store, ADAPTATION_MS)));
   const lostLocks = locks.filter(({ signal }) => signal.aborted).length;
   process.kill(pid, 'SIGKILL');
+  // The kernel still sends what a dead leader has written. Over a narrow link, that would delay the election for long.
+  for (const id of IDS) if (id !== slow) setLinkBroken(slow, id, true);
   const stoppedMs = await Promise.all(stores.map((store) => measureMedianMs(store, FAILOVER_MS)));
   await Promise.allSettled(stores.map((store) => store.close()));
   return { slowMs, stoppedMs, lostLocks };
