@@ -11,7 +11,7 @@ import { createKvRequests, type Operation } from './requests.ts';
 const CALLERS = 64;
 const BASE_CONFIG = { members: 3, valueBytes: 256 } as const;
 const KEYS = 1_000;
-const FULL_PLAN = { rounds: 5, sliceMs: 1_000, warmUpRounds: 3, warmUpPuts: 100_000 } as const;
+const FULL_PLAN = { rounds: 5, sliceMs: 1_000, warmUpRounds: 3, warmUpPuts: 150_000 } as const;
 const QUICK_PLAN = { rounds: 1, sliceMs: 500, warmUpRounds: 1, warmUpPuts: 5_000 } as const;
 /** Time budget for the whole run. Data points that have not started by then are skipped. */
 const BUDGET_MS = 15 * 60_000;

@@ -20,8 +20,8 @@ const KEYS = 10_000;
 const OPERATIONS = ['put', 'read', 'serializable'] as const;
 const FULL_PLAN = { callers: [1, 16, 64, 256], rounds: 3, sliceMs: 1_500 } as const;
 const QUICK_PLAN = { callers: [1, 64], rounds: 3, sliceMs: 700 } as const;
-/** Limits of the JIT warm-up, which is needed because cold code is several times slower. */
-const WARM_UP = { requests: 40_000, sliceMs: 1_000, maxSlices: 8 } as const;
+/** Limits of the JIT warm-up. The cost of a put levels off only after 100,000 to 150,000 of them. */
+const WARM_UP = { requests: 150_000, sliceMs: 1_000, maxSlices: 30 } as const;
 const WARM_UP_CALLERS = 64;
 /** Each row first runs its own workload, because V8 compiles other paths for small batches than for large ones. */
 const ROW_WARM_UP = { rounds: 1, sliceMs: 1_000 } as const;

@@ -26,11 +26,11 @@ const VALUE_BYTES = 256;
 const MAX_KEYS = 10_000;
 /** Large values get fewer keys, so that the values of one level fit in this size. */
 const MAX_LEVEL_BYTES = 16 * 1_024 * 1_024;
-const FULL_PLAN = { callers: [1, 16, 64], rounds: 3, sliceMs: 1_500, warmUpRequests: 20_000 } as const;
+const FULL_PLAN = { callers: [1, 16, 64], rounds: 3, sliceMs: 1_500, warmUpRequests: 100_000 } as const;
 const QUICK_PLAN = { callers: [1, 64], rounds: 1, sliceMs: 700, warmUpRequests: 2_000 } as const;
 const WARM_UP_CALLERS = 64;
 /** Two checkouts differ by a few percent, which only many short rounds can show. */
-const FULL_COMPARISON = { callers: [1, 64], rounds: 9, sliceMs: 700, warmUpRequests: 20_000 } as const;
+const FULL_COMPARISON = { callers: [1, 64], rounds: 9, sliceMs: 700, warmUpRequests: 100_000 } as const;
 const QUICK_COMPARISON = { callers: [64], rounds: 3, sliceMs: 300, warmUpRequests: 2_000 } as const;
 
 export interface RegisterRow {

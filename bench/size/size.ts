@@ -27,7 +27,7 @@ const BUDGET_MS = 150_000;
 const PAGE_KEYS = 1_000;
 const RESUME_PLAN = { watches: 100, changes: 1_000 } as const;
 /** The first `warmUp` puts are not measured. They let V8 optimize the put path. */
-const PUTS_PLAN = { warmUp: 10_000, puts: 2_000, callers: 16, keys: 10_000 } as const;
+const PUTS_PLAN = { warmUp: 100_000, puts: 2_000, callers: 16, keys: 10_000 } as const;
 
 /** Revisions of a filled store. */
 interface Revisions {
