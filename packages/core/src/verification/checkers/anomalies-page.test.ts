@@ -23,7 +23,8 @@ interface Example {
 function parseExamples(): Example[] {
   const examples: Example[] = [];
   const [, catalogue = ''] = readRepoFile('docs/reference/anomalies.md').split('\n## Anomalies\n');
-  for (const section of catalogue.split(/^## /m).slice(1)) {
+  const weakerModels = readRepoFile('packages/core/src/verification/checkers/README.md');
+  for (const section of (catalogue + weakerModels).split(/^## /m).slice(1)) {
     for (const part of section.split(/^### /m).slice(1)) {
       const block = /```(\w+)( \w+)?\n([^`]*)```/.exec(part);
       for (const name of (part.split('\n')[0] ?? '').split(', ')) {
