@@ -5,11 +5,17 @@
 import { writeFileSync } from 'node:fs';
 import { builtinModules } from 'node:module';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
 import { runProgram } from '../run-program.test-support.ts';
+
+setFlagsFromString('--expose-gc');
+const collectGarbage = runInNewContext('gc');
 
 /** All built-in modules, except those that print a deprecation warning when loaded. */
 const MODULES = builtinModules.filter((name) => !/^_|^(?:sys|wasi)$/.test(name));
@@ -74,6 +80,10 @@ it.each([
 ])('other processes do not see properties that a process %s at startup', async (_title, write) => {
   const prelude = `${LIST_BUILTINS_SOURCE} const key = Symbol.for('tainted'); const tainted = () => ${LIST_BUILTINS_CALL}.filter(([, object]) => Object.hasOwn(object, key)).map(([path]) => path);`;
   const change = `for (const [path, object] of ${LIST_BUILTINS_CALL}) if (Object.isExtensible(object) && path !== 'process.env') ${write};`;
+  // Each process has its own proxies of zlib's classes. Those of the first run can be collected after the second.
+  for (const source of ["require('node:zlib');", '']) await runProgram(source, { mayStop: true });
+  await setImmediate();
+  collectGarbage();
   const { own, ...others } = await observeChange(change, 'tainted()', { prelude });
   expect(own).toEqual(
     expect.arrayContaining([

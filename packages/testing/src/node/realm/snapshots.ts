@@ -50,10 +50,11 @@ export function watchMembers(namespace: object, realNamespace: object = namespac
     const { value } = isClassName
       ? { value: Reflect.get(namespace, key) }
       : (getOwnPropertyDescriptor(namespace, key) ?? {});
-    if (
-      typeof value === 'function' ? isClassName : typeof value === 'object' && value === Reflect.get(realNamespace, key)
-    )
-      watchObject(value);
+    if (typeof value === 'object' && value === Reflect.get(realNamespace, key)) watchObject(value);
+    if (typeof value !== 'function' || !isClassName) continue;
+    // A proxy passes changes on to the real class, and is collected with its process. So watch the real class.
+    const isProxyOfReal = types.isProxy(value) && value.prototype === Reflect.get(realNamespace, key)?.prototype;
+    watchObject(isProxyOfReal ? Reflect.get(realNamespace, key) : value);
   }
 }
 
