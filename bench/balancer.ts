@@ -60,7 +60,7 @@ export async function benchBalancer(progress: (line: string) => void, quick: boo
   }
 }
 
-/** Formats the Markdown table for docs/reference/benchmarks.md. The first row is Polder's. */
+/** Formats the Markdown table for README.md. The first row is Polder's. */
 export function formatBalancer(rows: readonly BalancerRow[]): string {
   const [polder] = rows;
   const header = ['balancer', 'calls', 'p50, ms', 'p99, ms', 'p99.9, ms', 'failed, %', 'Polder / peer: calls', 'p99'];

@@ -148,7 +148,7 @@ export function benchClocks(quick: boolean): ClockRow[] {
   return rows;
 }
 
-/** Formats the Markdown table for docs/reference/benchmarks.md: Polder's time, and its ratio to each library's. */
+/** Formats the Markdown table for README.md: Polder's time, and its ratio to each library's. */
 export function formatClocks(rows: readonly ClockRow[]): string {
   const header = ['compare', 'merge'].flatMap((operation) => [
     `${operation}, ns`,

@@ -60,7 +60,7 @@ export async function benchResilience(progress: (line: string) => void, quick: b
   };
 }
 
-/** Formats the table for docs/reference/benchmarks.md, and the bundle sizes for README.md in this directory. */
+/** Formats the times and the bundle sizes for README.md in this directory. */
 export function formatResilience({ versions, measured, sizes }: ResilienceReport): string {
   const rows = Object.keys(GROUPS).map((group) => {
     const findResult = (subject: string): Measurement | undefined =>
