@@ -7,7 +7,10 @@ import { lastingScenario } from './run.ts';
 
 const firstSeeds = (length: number): number[] => Array.from({ length }, (_, index) => index + 1);
 
-test.each(firstSeeds(40))('the recipes keep their promises while a condition lasts: seed %i', async (seed) => {
+/** In the last two seeds, a job kills its producer before `add` has returned. */
+const RECIPE_SEEDS = [...firstSeeds(40), 3181, 4710];
+
+test.each(RECIPE_SEEDS)('the recipes keep their promises while a condition lasts: seed %i', async (seed) => {
   const { violation } = await play(lastingScenario(), seed);
   expect(violation, `npm run hunt:client -- --export lasting --seeds 1 --from ${seed}`).toBeNull();
 });

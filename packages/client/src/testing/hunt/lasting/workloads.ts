@@ -186,11 +186,13 @@ const queue: Workload = async (fleet) => {
   const completedJobs = new Set<number>();
   const fatalJob = random.between(0, 3);
   const workers = clients.slice(0, random.between(2, 3));
+  let onKilled = (): void => undefined;
   for (const client of workers) {
     void openQueue(client).work(async ({ value, attempt }) => {
       recordStart();
       if (value === fatalJob && attempt === 1) {
         fleet.kill(client);
+        onKilled();
         await forever();
       }
       if (completedJobs.has(value)) fleet.violate('Job once', `${client.name} runs job ${value} again`);
@@ -204,7 +206,9 @@ const queue: Workload = async (fleet) => {
     // A delay follows the clocks, so it ends hours late if no worker's clock is as far ahead as the producer's.
     const isAhead = workers.every(({ process }) => process.isKilled || process.skewMs < producer.process.skewMs);
     const after = isAhead ? 0 : random.pick([0, 20 * SECOND]);
-    await openQueue(producer).add(job, { after, key: random.pick([undefined, 'ann']) });
+    const added = openQueue(producer).add(job, { after, key: random.pick([undefined, 'ann']) });
+    // The job may kill its own producer before `add` has its answer.
+    await Promise.race([added, new Promise<void>((resolve) => (onKilled = resolve))]);
     const windowMs = rate?.limit === 2 ? rate.per + WINDOW_DELAY_MS : 0;
     const limitMs = after + windowMs + START_MS + (job === fatalJob ? TAKEOVER_MS : 0);
     await fleet.waitUntil(limitMs, 'Job starts', `job ${job} starts`, () => completedJobs.has(job));
