@@ -186,13 +186,13 @@ const queue: Workload = async (fleet) => {
   const completedJobs = new Set<number>();
   const fatalJob = random.between(0, 3);
   const workers = clients.slice(0, random.between(2, 3));
-  let onKilled = (): void => undefined;
+  let onKilled: (victim: Client) => void = () => undefined;
   for (const client of workers) {
     void openQueue(client).work(async ({ value, attempt }) => {
       recordStart();
       if (value === fatalJob && attempt === 1) {
         fleet.kill(client);
-        onKilled();
+        onKilled(client);
         await forever();
       }
       if (completedJobs.has(value)) fleet.violate('Job once', `${client.name} runs job ${value} again`);
@@ -208,7 +208,12 @@ const queue: Workload = async (fleet) => {
     const after = isAhead ? 0 : random.pick([0, 20 * SECOND]);
     const added = openQueue(producer).add(job, { after, key: random.pick([undefined, 'ann']) });
     // The job may kill its own producer before `add` has its answer.
-    await Promise.race([added, new Promise<void>((resolve) => (onKilled = resolve))]);
+    const producerKilled = new Promise<void>((resolve) => {
+      onKilled = (victim) => {
+        if (victim === producer) resolve();
+      };
+    });
+    await Promise.race([added, producerKilled]);
     const windowMs = rate?.limit === 2 ? rate.per + WINDOW_DELAY_MS : 0;
     const limitMs = after + windowMs + START_MS + (job === fatalJob ? TAKEOVER_MS : 0);
     await fleet.waitUntil(limitMs, 'Job starts', `job ${job} starts`, () => completedJobs.has(job));
