@@ -1,8 +1,7 @@
 /** Commands of `queue-process.ts` that imitate a long-lived service: many queues, or a steady flow of jobs. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { ClientError, connect, type Job } from '@polder/client';
+import { collectGarbage } from '@polder/test-support/garbage';
 import type { Usage } from './commands.ts';
 
 const ADD_EVERY_MS = 100;
@@ -63,8 +62,7 @@ export async function startSteadyLoad(endpoints: readonly string[], jobsPerSecon
 
 /** Returns job counts and memory use. Collects garbage first, so that the heap size counts only live objects. */
 export function measureUsage(): Usage {
-  setFlagsFromString('--expose-gc');
-  (runInNewContext('gc') as () => void)();
+  collectGarbage();
   const { rss, heapUsed, external } = process.memoryUsage();
   return { jobsDone, backlog: jobsAdded - jobsDone, residentBytes: rss, retainedBytes: heapUsed + external };
 }

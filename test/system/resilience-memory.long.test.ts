@@ -1,11 +1,7 @@
 import { getEventListeners } from 'node:events';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { type AnyPolicy, coalesce, hedge, service, staleCache } from '@polder/resilience';
+import { collectGarbage } from '@polder/test-support/garbage';
 import { expect, test } from 'vitest';
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc') as () => void;
 
 test.each<[string, AnyPolicy]>([
   ['coalesce', coalesce()],

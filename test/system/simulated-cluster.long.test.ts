@@ -1,11 +1,10 @@
 /** The shipped member inside the simulator, as users run it. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { formatStory } from '@polder/core/simulator';
 import { simulatedCluster } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { collectGarbage } from '@polder/test-support/garbage';
 import { sampleCases } from '@polder/test-support/seeds';
 import { root } from '@polder/test-support/tree';
 import {
@@ -93,14 +92,12 @@ test.each([
 });
 
 test('a finished run with gRPC clients can be collected', async () => {
-  setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc');
   const withFaults = (await createScenario()).faults(crash());
   const simulations: WeakRef<object>[] = [];
   for (const seed of [1, 2, 3])
     await play(withFaults, seed, { onBegin: ({ simulation }) => void simulations.push(new WeakRef(simulation)) });
   const countSurvivors = (): number => {
-    collect();
+    collectGarbage();
     return simulations.filter((each) => each.deref() !== undefined).length;
   };
   // The driver keeps the last run.

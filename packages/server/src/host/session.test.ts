@@ -1,11 +1,7 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
+import { collectGarbage } from '@polder/test-support/garbage';
 import { expect, it } from 'vitest';
 import { SessionSequencer } from './session.ts';
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc') as () => void;
 
 it('a long session keeps no results in memory', async () => {
   const sequencer = new SessionSequencer({ id: 'session', settled: 0 }, true);

@@ -7,15 +7,11 @@ import { builtinModules } from 'node:module';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { collectGarbage } from '@polder/test-support/garbage';
 import { describe, expect, it } from 'vitest';
 import { runProgram } from '../run-program.test-support.ts';
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc');
 
 /** All built-in modules, except those that print a deprecation warning when loaded. */
 const MODULES = builtinModules.filter((name) => !/^_|^(?:sys|wasi)$/.test(name));
