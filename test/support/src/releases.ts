@@ -24,6 +24,7 @@ export const RELEASES = [
   { version: '0.5.0', commit: '636bc6af' },
   { version: '0.6.0', commit: '73feaaea' },
   { version: '0.7.0', commit: '4b0ff7fd' },
+  { version: '0.8.0', commit: 'd0ed88189' },
 ] as const;
 
 export type Release = (typeof RELEASES)[number];
