@@ -35,15 +35,14 @@ test.each([
   await expect(Promise.all([1, 2, 3].map(() => policy.run(async () => {})))).rejects.toThrow(advice);
 });
 
-test('a span with a stray field warns in a read, and deletes nothing', async () => {
+test('a span with a stray field is neither read nor deleted', async () => {
   await using cluster = await startCluster({ members: 1 });
   const store = cluster.client('m1');
-  const warnings = collectWarnings();
   await store.put('z', '');
   const span = { from: 'a', too: 'b' };
   await expect(store.delete(span)).rejects.toMatchObject({ code: 'Misused' });
-  expect((await store.range(span)).count).toBe(1);
-  expect(warnings).toEqual([expect.stringContaining('no field "too"')]);
+  await expect(store.range(span)).rejects.toThrow('no field "too"');
+  expect((await store.range({ from: 'a' })).count).toBe(1);
 });
 
 test('a transaction that has used up its time sends no commit', async () => {

@@ -1,7 +1,7 @@
 import { startMember } from '@polder/server';
 import { afterAll, expect, it } from 'vitest';
 import { balancer } from '../balancer/index.ts';
-import { del, inProcess, key, put } from '../index.ts';
+import { del, get, inProcess, key, put } from '../index.ts';
 import { copy } from '../migration/index.ts';
 import { partitioned } from '../partitions/index.ts';
 
@@ -26,6 +26,12 @@ const calls: [problem: string, call: () => unknown][] = [
   ["but is an object. Usage: put('key', JSON.stringify(value))", () => store.put('a', invalid({}))],
   ['{ prefix } or { from, to }, but is missing. Usage:', () => store.range(invalid())],
   ['{ prefix } or { from, to }, but is an object', () => del(invalid({ key: 'a' }))],
+  ['The span { prefix } has no field "from"', () => store.watch(invalid({ prefix: 'a', from: 1 }))],
+  ['The span { prefix } has no field "revision"', () => store.range(invalid({ prefix: 'a', revision: 1 }))],
+  ['The span { prefix } has no field "signal"', () => store.follow(invalid({ prefix: 'a', signal: 1 }))],
+  ['The span { from, to } has no field "limit"', () => get(invalid({ from: 'a', limit: 1 }))],
+  ['The span { from, to } has no field "too"', () => store.delete(invalid({ from: 'a', too: 'b' }))],
+  ['has no field "limit"', () => store.transact((t) => t.range(invalid({ prefix: 'a', limit: 1 })))],
   ['The option lease of put must be a lease', () => put('a', '1', { lease: invalid(5n) })],
   ['must be the whole result of get', () => key('a').unchangedSince(invalid(entry))],
   ['The first argument of txn must be an array of conditions', () => store.txn(invalid(key('a').exists()), [])],

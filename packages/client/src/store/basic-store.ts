@@ -130,7 +130,7 @@ export class TransportStore implements BasicStore {
 
   async delete(keyOrSpan: Bytes | Span, options: RequestOptions = {}): Promise<{ revision: number; deleted: number }> {
     checkOptions('delete', options, ['signal', 'timeout']);
-    const request = { type: 'deleteRange', ...this.#keyspace.prefixRange(spanOf(keyOrSpan, true)) } as const;
+    const request = { type: 'deleteRange', ...this.#keyspace.prefixRange(spanOf(keyOrSpan)) } as const;
     const { revision, deleted } = await this.#transport.call(request, options);
     return { revision, deleted };
   }

@@ -2,7 +2,6 @@
 
 import { argumentTypeError, misuseError } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
-import { warnOnce } from '../support/warnings.ts';
 import type { Bytes, GetResult, Lease, Span } from './types.ts';
 
 /** A precondition of a transaction. Build one with `key(…)`, or use `lock.held` or `job.held`. */
@@ -184,12 +183,12 @@ export function get(keyOrSpan: Bytes | Span): Operation {
 }
 
 export function del(keyOrSpan: Bytes | Span): Operation {
-  const step: Step = { operation: true, type: 'delete', span: spanOf(keyOrSpan, true) };
+  const step: Step = { operation: true, type: 'delete', span: spanOf(keyOrSpan) };
   return step;
 }
 
-/** A field that a span does not have causes a warning. For a deletion it is an error, because too much would go. */
-export function spanOf(keyOrSpan: Bytes | Span, isDeletion = false): KeySpan {
+/** A field that a span does not have is an error, because the call would cover other keys or revisions than intended. */
+export function spanOf(keyOrSpan: Bytes | Span): KeySpan {
   if (typeof keyOrSpan === 'string' || keyOrSpan instanceof Uint8Array) return { from: keyBytes(keyOrSpan), to: null };
   if (typeof keyOrSpan !== 'object' || keyOrSpan === null || !('prefix' in keyOrSpan || 'from' in keyOrSpan)) {
     throw argumentTypeError(
@@ -202,9 +201,7 @@ export function spanOf(keyOrSpan: Bytes | Span, isDeletion = false): KeySpan {
   const known = 'prefix' in keyOrSpan ? ['prefix'] : ['from', 'to'];
   for (const [name, value] of Object.entries(keyOrSpan)) {
     if (known.includes(name) || value === undefined) continue;
-    const message = `The span { ${known.join(', ')} } has no field "${name}". Options belong in the next argument.`;
-    if (isDeletion) throw misuseError(message);
-    warnOnce('UnknownOption', name, message);
+    throw misuseError(`The span { ${known.join(', ')} } has no field "${name}". Options belong in the next argument.`);
   }
   if ('prefix' in keyOrSpan) {
     const from = bytes(keyOrSpan.prefix);
