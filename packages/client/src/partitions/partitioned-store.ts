@@ -1,5 +1,13 @@
 import type { RoutedRecipe } from '../connect/with-recipes.ts';
-import { type Condition, type KeySpan, keyBytes, type Operation, type Step, spanOf } from '../store/operations.ts';
+import {
+  type Condition,
+  type KeySpan,
+  keyBytes,
+  type Operation,
+  ownBytes,
+  type Step,
+  spanOf,
+} from '../store/operations.ts';
 import { spanContains } from '../store/transact.ts';
 import type {
   Bytes,
@@ -51,7 +59,8 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
 
   /** If the span covers several clusters, the result's `revision` is 0, because each cluster counts its own. */
   async range(span: Span, options: StoreParameters<'range'>[1] = {}): Promise<RangeResult> {
-    const store = this.#storeOfSpan(spanOf(span));
+    const keySpan = spanOf(span);
+    const store = this.#storeOfSpan(keySpan);
     if (store !== null) return store.range(span, options);
     const { revision, limit = Infinity } = options;
     if (revision !== undefined)
@@ -62,7 +71,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     const entries = results.flatMap((each) => each.entries).filter(({ key }) => key !== PARTITION_KEY);
     entries.sort((left, right) => Buffer.compare(left.keyBytes, right.keyBytes));
     const more = entries.length > limit || results.some((each) => each.more);
-    const hiddenKeyCount = spanContains(spanOf(span), keyBytes(PARTITION_KEY)) ? results.length : 0;
+    const hiddenKeyCount = spanContains(keySpan, keyBytes(PARTITION_KEY)) ? results.length : 0;
     const count = results.reduce((sum, each) => sum + each.count, -hiddenKeyCount);
     return { entries: entries.slice(0, limit), more, count, revision: 0 };
   }
@@ -70,11 +79,8 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   async put(key: Bytes, value: Bytes, options: StoreParameters<'put'>[2] = {}): Promise<{ readonly revision: number }> {
     const store = this.storeOf(key);
     const { lease } = options;
-    return store.put(
-      key,
-      value,
-      lease instanceof PartitionedLease ? { ...options, lease: await lease.leaseFor(store) } : options,
-    );
+    if (!(lease instanceof PartitionedLease)) return store.put(key, value, options);
+    return store.put(ownBytes(key), ownBytes(value), { ...options, lease: await lease.leaseFor(store) });
   }
 
   async delete(keyOrSpan: Bytes | Span, options?: StoreParameters<'delete'>[1]): ReturnType<Store['delete']> {
@@ -93,12 +99,13 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   ): Promise<TxnResult> {
     const store = this.#requireSingleStore(getKeySpans([...when, ...then, ...otherwise]));
     const resolveLease = (operation: Operation): Promise<Operation> => this.#withClusterLease(store, operation);
-    return store.txn(
-      when,
-      await Promise.all(then.map(resolveLease)),
-      await Promise.all(otherwise.map(resolveLease)),
-      options,
-    );
+    // The caller may reuse its arrays while the leases are granted.
+    const conditions = [...when];
+    const [success, failure] = await Promise.all([
+      Promise.all(then.map(resolveLease)),
+      Promise.all(otherwise.map(resolveLease)),
+    ]);
+    return store.txn(conditions, success, failure, options);
   }
 
   async transact<T>(work: (t: Transaction) => Promise<T>, options?: StoreParameters<'transact'>[1]): Promise<T> {

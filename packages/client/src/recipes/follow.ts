@@ -1,4 +1,4 @@
-import { spanOf } from '../store/operations.ts';
+import { spanOf, toSpan } from '../store/operations.ts';
 import type { Entry, Span, Store } from '../store/types.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions } from '../support/options.ts';
@@ -25,11 +25,12 @@ export function follow(
   span: Span,
   options: Parameters<Store['follow']>[1] = {},
 ): AsyncIterable<RangeState> {
-  const from = new TextDecoder().decode(spanOf(span).from);
+  const keySpan = spanOf(span);
+  const from = new TextDecoder().decode(keySpan.from);
   checkOptions('follow', options, ['signal']);
   return from.startsWith(SERVICES_PREFIX)
-    ? followServices(context, from, span, options.signal)
-    : watchStates(context, span, options.signal);
+    ? followServices(context, from, toSpan(keySpan), options.signal)
+    : watchStates(context, toSpan(keySpan), options.signal);
 }
 
 export async function* watchStates(

@@ -15,6 +15,7 @@ import {
   keyBytes,
   NO_LEASE,
   type Operation,
+  ownBytes,
   type Step,
   spanOf,
 } from './operations.ts';
@@ -75,6 +76,8 @@ export interface StoreResponse extends RangeResponse {
 export interface Transport {
   /** Aborted when the transport is closed. Its reason is the error that later calls throw. */
   readonly closeSignal: AbortSignal;
+  /** Whether `call` reads a request's bytes only before it returns, so that a large value needs no copy. */
+  readonly encodesAtOnce: boolean;
   /** Sends a request. Failures that are known to have had no effect are retried until the timeout. */
   call(
     request: StoreRequest,
@@ -123,7 +126,9 @@ export class TransportStore implements BasicStore {
   async put(key: Bytes, value: Bytes, options: Parameters<BasicStore['put']>[2] = {}): Promise<{ revision: number }> {
     checkOptions('put', options, ['signal', 'timeout', 'lease']);
     const lease = options.lease?.id ?? NO_LEASE;
-    const request = { type: 'put', key: this.#keyspace.prefixKey(keyBytes(key)), value: bytes(value), lease } as const;
+    const fullKey = this.#keyspace.prefixKey(keyBytes(key));
+    const valueBytes = this.#transport.encodesAtOnce ? bytes(value) : ownBytes(value);
+    const request = { type: 'put', key: fullKey, value: valueBytes, lease } as const;
     const { revision } = await this.#transport.call(request, options);
     return { revision };
   }

@@ -116,7 +116,7 @@ export function key(name: Bytes): {
   return {
     isAbsent: () => compare('equal', { target: 'version', value: 0 }),
     exists: () => compare('greater', { target: 'version', value: 0 }),
-    is: (value) => compare('equal', { target: 'value', value: bytes(value) }),
+    is: (value) => compare('equal', { target: 'value', value: ownBytes(value) }),
     // A missing key has the revision 0.
     unchangedSince: (read) => {
       if (read?.entry === undefined) {
@@ -171,7 +171,7 @@ export function put(
     operation: true,
     type: 'put',
     key: keyBytes(name),
-    value: bytes(value),
+    value: ownBytes(value),
     lease: options?.lease?.id ?? NO_LEASE,
   };
   return step;
@@ -204,12 +204,17 @@ export function spanOf(keyOrSpan: Bytes | Span): KeySpan {
     throw misuseError(`The span { ${known.join(', ')} } has no field "${name}". Options belong in the next argument.`);
   }
   if ('prefix' in keyOrSpan) {
-    const from = bytes(keyOrSpan.prefix);
+    const from = ownBytes(keyOrSpan.prefix);
     return { from, to: prefixRangeEnd(from) };
   }
   // An empty Uint8Array means "no upper bound". An empty string is rejected, because it is probably an unset variable.
   if (keyOrSpan.to === '') throw misuseError('The end of a span is an empty string. For no upper bound, omit `to`.');
-  return { from: bytes(keyOrSpan.from), to: keyOrSpan.to === undefined ? UNBOUNDED : bytes(keyOrSpan.to) };
+  return { from: ownBytes(keyOrSpan.from), to: keyOrSpan.to === undefined ? UNBOUNDED : ownBytes(keyOrSpan.to) };
+}
+
+/** The inverse of `spanOf`. A call that reads later passes this on, because its caller may reuse the original. */
+export function toSpan({ from, to }: KeySpan): Span {
+  return { from, to: to ?? successorKey(from) };
 }
 
 /** Returns the first key after `key`. */
@@ -232,7 +237,7 @@ export function prefixRangeEnd(prefix: Uint8Array): Uint8Array {
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export function keyBytes(name: Bytes): Uint8Array {
-  const key = bytes(name);
+  const key = ownBytes(name);
   if (key.length === 0) throw misuseError('A key is empty. Keys must have at least one character.');
   if (typeof name !== 'string') checkUtf8(key);
   return key;
@@ -245,6 +250,11 @@ function checkUtf8(key: Uint8Array): void {
   } catch {
     throw misuseError('A key is not valid UTF-8. Encode it first, for example in base64.');
   }
+}
+
+/** Like `bytes`, but shares no memory with the caller, who may reuse its buffer as soon as the call returns. */
+export function ownBytes(value: Bytes): Uint8Array {
+  return value instanceof Uint8Array ? new Uint8Array(value) : bytes(value);
 }
 
 export function bytes(value: Bytes): Uint8Array {

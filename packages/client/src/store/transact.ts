@@ -18,9 +18,11 @@ import {
   type KeySpan,
   keyBytes,
   type Operation,
+  ownBytes,
   put,
   type Step,
   spanOf,
+  toSpan,
 } from './operations.ts';
 import type { BasicStore, Bytes, Entry, RangeResult, RequestOptions, Span, Store, Transaction } from './types.ts';
 
@@ -123,7 +125,7 @@ class Attempt implements Transaction {
     if (bufferedWrite !== undefined) return pendingEntry(bufferedWrite);
     const span: KeySpan = { from: encodedKey, to: null };
     const { entries } = await this.#read((requestOptions) =>
-      this.#store.get(key, requestOptions).then(({ entry, revision }) => {
+      this.#store.get(encodedKey, requestOptions).then(({ entry, revision }) => {
         return { entries: entry === null ? [] : [entry], more: false, revision };
       }),
     );
@@ -134,7 +136,9 @@ class Attempt implements Transaction {
 
   async range(span: Span): Promise<readonly Entry[]> {
     const keySpan = spanOf(span);
-    const { entries, revision } = await this.#read((requestOptions) => this.#store.range(span, requestOptions));
+    const { entries, revision } = await this.#read((requestOptions) =>
+      this.#store.range(toSpan(keySpan), requestOptions),
+    );
     // The first condition detects created and modified keys. The per-entry conditions detect deletions.
     this.#addRevisionCondition(keySpan, 'less', revision + 1);
     for (const { keyBytes: from, revision: modRevision } of entries)
@@ -248,7 +252,11 @@ function stepKey(step: Step): Uint8Array {
 /** Returns the entry of a buffered put, which has no revision yet, or null for a buffered delete. */
 function pendingEntry(step: Step): Entry | null {
   if (step.type !== 'put') return null;
-  return toEntry({ ...step, createRevision: 0, modRevision: 0, version: 0 }, 0);
+  // The caller may change the entry's bytes, which must not change the write.
+  return toEntry(
+    { ...step, key: ownBytes(step.key), value: ownBytes(step.value), createRevision: 0, modRevision: 0, version: 0 },
+    0,
+  );
 }
 
 export function spanContains({ from, to }: KeySpan, key: Uint8Array): boolean {

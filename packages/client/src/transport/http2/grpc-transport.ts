@@ -40,6 +40,10 @@ export class GrpcTransport extends RemoteTransport {
     this.#batcher = BatcherClass === null ? null : new BatcherClass(this.sender);
   }
 
+  override get encodesAtOnce(): boolean {
+    return this.#batcher === null;
+  }
+
   override async call(
     request: StoreRequest,
     options: RequestOptions & { readonly allowStale?: boolean | undefined },

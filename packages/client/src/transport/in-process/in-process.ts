@@ -53,6 +53,8 @@ interface CallLimits {
 
 /** A transport that calls the member's methods directly. */
 export class MemberTransport implements Transport {
+  /** The member encodes the request again for each attempt. */
+  readonly encodesAtOnce = false;
   readonly #member: EmbeddedMember;
   readonly #clock: Clock;
   readonly #closeController = new AbortController();

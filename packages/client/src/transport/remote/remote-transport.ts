@@ -53,6 +53,10 @@ export abstract class RemoteTransport implements Transport {
     return this.#closeController.signal;
   }
 
+  get encodesAtOnce(): boolean {
+    return true;
+  }
+
   async call(
     request: StoreRequest,
     options: RequestOptions & { readonly allowStale?: boolean | undefined },
