@@ -1,6 +1,6 @@
 /** Contract tests of request batching, on any server. */
 
-import { connect } from '@polder/client';
+import { connect, key, put } from '@polder/client';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ProxiedServer } from '../proxied-server.ts';
 
@@ -54,6 +54,15 @@ export function batchContract(name: string, start: () => Promise<ProxiedServer>)
       await Promise.all([...writes, deletion, store.put('same/2', 'last', LONG_TIMEOUT)]);
       expect((await deletion).deleted).toBe(1);
       expect((await store.range({ prefix: 'same' })).entries.map(({ text }) => text)).toEqual(['last']);
+    });
+
+    it('a txn sees the put before it, and not the put after it', async () => {
+      const [, { succeeded }] = await Promise.all([
+        store.put('mixed', '1', LONG_TIMEOUT),
+        store.txn([key('mixed').is('1')], [put('mixed', '2')], [], LONG_TIMEOUT),
+        store.put('mixed', '3', LONG_TIMEOUT),
+      ]);
+      expect([succeeded, (await store.get('mixed')).entry?.text]).toEqual([true, '3']);
     });
 
     it('a rejected call does not fail the rest of its batch', async () => {

@@ -1,14 +1,16 @@
 /** Batches the calls of one event-loop iteration into one transaction. */
 
-import { type RequestOp, type ResponseOp, TxnRequest } from '../../generated/etcdserverpb/rpc.ts';
+import { type ResponseOp, TxnRequest } from '../../generated/etcdserverpb/rpc.ts';
 import { runAfterPendingIo } from '../../grpc/client.ts';
 import { decodeTxnResponse } from '../../grpc/fast-decoders.ts';
-import type { KeyRange } from '../../store/keyspace.ts';
+import type { StoreRequest, StoreTxn } from '../../store/basic-store.ts';
 import type { RequestOptions } from '../../store/types.ts';
+import { systemClock } from '../../support/clock.ts';
 import { toTimeoutMs } from '../../support/duration.ts';
 import { ClientError, type ErrorCode, type Outcome } from '../../support/error.ts';
 import { abortError, type RequestSender, TIMEOUT_MS } from '../remote/calls.ts';
-import { revisionOf } from '../remote/wire.ts';
+import { revisionOf, type WireRequest } from '../remote/wire.ts';
+import { type KeyOrInterval, KeySet, toKeyOrInterval, WriteOrder } from './write-order.ts';
 
 /**
  * The limits of one batch: etcd's default maximum of operations per transaction, and a size safely below its request
@@ -18,7 +20,6 @@ const MAX_OPERATIONS = 128;
 const MAX_BYTES = 1_000_000;
 /** Further calls wait here, so that those whose time runs out have a known outcome. */
 const MAX_CALLS_IN_FLIGHT = 8_192;
-const EMPTY_BYTES = new Uint8Array(0);
 
 /** Errors that one call can cause, but that fail the whole batch. */
 const SINGLE_CALL_ERRORS: readonly ErrorCode[] = [
@@ -30,35 +31,77 @@ const SINGLE_CALL_ERRORS: readonly ErrorCode[] = [
   'Reset',
 ];
 
+export type BatchableRequest = Exclude<WireRequest, { $case: 'requestTxn' }>;
+
 export interface BatchedResponse {
   readonly response: ResponseOp['response'];
   readonly revision: number;
 }
 
-interface QueuedCall {
-  readonly request: NonNullable<RequestOp['request']>;
-  readonly timeoutMs: number;
+/** A call that waits until the batcher settles it. */
+interface Waiter {
   /** Whether the call has completed, timed out, or been aborted. */
   isSettled: boolean;
   isSent: boolean;
-  readonly resolve: (txnResponse: BatchedResponse) => void;
+  readonly timeoutMs: number;
+  readonly resolve: (txnResponse?: BatchedResponse) => void;
   readonly reject: (error: unknown) => void;
+}
+
+interface QueuedCall extends Waiter {
+  readonly request: WireRequest;
+  /** What the call writes, or null for a read. */
+  readonly written: KeyOrInterval | null;
+}
+
+/** A `txn`, which only waits for its turn here. It is resolved when its caller may send it. */
+interface QueuedTxn extends Waiter {
+  readonly touched: readonly KeyOrInterval[];
+  readonly ended: Promise<void>;
 }
 
 export class Batcher {
   readonly #sender: RequestSender;
-  #queue: QueuedCall[] = [];
+  readonly #order = new WriteOrder();
+  #queue: (QueuedCall | QueuedTxn)[] = [];
   /** The calls before this index have left the queue. */
   #next = 0;
   #callsInFlight = 0;
-  readonly #batchesInFlight = new Set<Batch>();
 
   constructor(sender: RequestSender) {
     this.#sender = sender;
   }
 
-  add(request: QueuedCall['request'], { timeout = TIMEOUT_MS, signal }: RequestOptions): Promise<BatchedResponse> {
-    const timeoutMs = toTimeoutMs(timeout, 'The option timeout');
+  add(request: BatchableRequest, options: RequestOptions): Promise<BatchedResponse> {
+    const written = request.$case === 'requestRange' ? null : toKeyOrInterval(request.value);
+    return this.#enqueue({ request, written }, options);
+  }
+
+  /** Calls `send` after the earlier writes to any key that `txn` touches, and holds back the later ones. */
+  async sendInOrder<Result>(
+    txn: StoreTxn,
+    options: RequestOptions,
+    send: (options: RequestOptions) => Promise<Result>,
+  ): Promise<Result> {
+    const timeoutMs = toCallTimeoutMs(options);
+    const deadlineMs = systemClock.monotonicMs() + timeoutMs;
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
+    try {
+      await this.#enqueue({ touched: listKeys(txn), ended }, options);
+      const remainingMs = Math.ceil(deadlineMs - systemClock.monotonicMs());
+      if (remainingMs <= 0) throw this.#sender.timeoutError(timeoutMs, 'notApplied');
+      return await send({ ...options, timeout: remainingMs });
+    } finally {
+      end();
+    }
+  }
+
+  #enqueue(
+    fields: Omit<QueuedCall, keyof Waiter> | Omit<QueuedTxn, keyof Waiter>,
+    options: RequestOptions,
+  ): Promise<BatchedResponse> {
+    const { signal } = options;
+    const timeoutMs = toCallTimeoutMs(options);
     return new Promise((resolve, reject) => {
       const settleCall = (settle: () => void): void => {
         clearTimeout(timer);
@@ -66,15 +109,15 @@ export class Batcher {
         call.isSettled = true;
         settle();
       };
-      const call: QueuedCall = {
-        request,
+      const call: QueuedCall | QueuedTxn = {
         timeoutMs,
         isSettled: false,
         isSent: false,
-        resolve: (txnResponse) => settleCall(() => resolve(txnResponse)),
+        resolve: (txnResponse) => settleCall(() => resolve(txnResponse as BatchedResponse)),
         reject: (error) => settleCall(() => reject(error)),
+        ...fields,
       };
-      const outcome = (): Outcome => (call.isSent && isWrite(call) ? 'unknown' : 'notApplied');
+      const outcome = (): Outcome => (call.isSent && 'request' in call && isWrite(call) ? 'unknown' : 'notApplied');
       const onAbort = (): void => call.reject(abortError(signal, outcome()));
       const onTimeout = (): void => call.reject(this.#sender.timeoutError(timeoutMs, outcome()));
       const timer = setTimeout(() => runAfterPendingIo(onTimeout), timeoutMs);
@@ -86,38 +129,43 @@ export class Batcher {
   }
 
   #sendQueued(): void {
-    while (this.#next < this.#queue.length && this.#callsInFlight < MAX_CALLS_IN_FLIGHT) {
-      const batch = new Batch();
-      for (; this.#next < this.#queue.length; this.#next++) {
-        const call = this.#queue[this.#next] as QueuedCall;
-        if (call.isSettled) continue;
-        if (!batch.canAdd(call)) break;
-        batch.add(call);
-      }
-      void this.#send(batch);
+    let batch = new Batch();
+    const sendBatch = (): void => {
+      const { calls, writtenKeys } = batch;
+      if (calls.length > 0) this.#sendInTurn(writtenKeys, false, calls.length, () => this.#send(calls));
+      batch = new Batch();
+    };
+    for (; this.#next < this.#queue.length; this.#next++) {
+      const call = this.#queue[this.#next] as QueuedCall | QueuedTxn;
+      if (call.isSettled) continue;
+      if ('request' in call ? !batch.canAdd(call) : call.touched.some((part) => batch.writtenKeys.overlaps(part)))
+        sendBatch();
+      if (this.#callsInFlight >= MAX_CALLS_IN_FLIGHT) break;
+      if ('request' in call) batch.add(call);
+      else this.#sendInTurn(new KeySet(call.touched), true, 1, () => startTxn(call));
     }
+    sendBatch();
     if (2 * this.#next < this.#queue.length) return;
     this.#queue = this.#queue.slice(this.#next);
     this.#next = 0;
   }
 
-  async #send(batch: Batch): Promise<void> {
-    // Wait for earlier batches that write the same keys, so that those writes keep their order.
-    const earlierBatches = [...this.#batchesInFlight].filter((earlier) => earlier.overlaps(batch));
-    this.#batchesInFlight.add(batch);
-    this.#callsInFlight += batch.calls.length;
-    await Promise.all(earlierBatches.map(({ done }) => done));
-    const calls = batch.calls.filter(({ isSettled }) => !isSettled);
+  #sendInTurn(keys: KeySet, isTxn: boolean, callCount: number, send: () => Promise<void>): void {
+    this.#callsInFlight += callCount;
+    void this.#order.run(keys, isTxn, send).then(() => {
+      const wasFull = this.#callsInFlight >= MAX_CALLS_IN_FLIGHT;
+      this.#callsInFlight -= callCount;
+      if (wasFull) this.#sendQueued();
+    });
+  }
+
+  async #send(batchedCalls: readonly QueuedCall[]): Promise<void> {
+    const calls = batchedCalls.filter(({ isSettled }) => !isSettled);
     try {
       if (calls.length > 0) await this.#execute(calls);
     } catch (error) {
       await this.#onFailure(calls, error);
     }
-    this.#batchesInFlight.delete(batch);
-    batch.markDone();
-    const wasFull = this.#callsInFlight >= MAX_CALLS_IN_FLIGHT;
-    this.#callsInFlight -= batch.calls.length;
-    if (wasFull) this.#sendQueued();
   }
 
   async #execute(calls: readonly QueuedCall[]): Promise<void> {
@@ -149,73 +197,41 @@ export class Batcher {
 
 class Batch {
   readonly calls: QueuedCall[] = [];
-  readonly done: Promise<void>;
-  markDone: () => void = () => undefined;
-  readonly #writtenKeys = new Set<string>();
-  readonly #deletedRanges: KeyRange[] = [];
+  readonly writtenKeys = new KeySet();
   #bytes = 0;
-
-  constructor() {
-    this.done = new Promise((resolve) => {
-      this.markDone = resolve;
-    });
-  }
 
   canAdd(call: QueuedCall): boolean {
     if (this.calls.length === 0) return true;
     if (this.calls.length >= MAX_OPERATIONS || this.#bytes + payloadBytes(call) > MAX_BYTES) return false;
     // A transaction may write each key only once.
-    return !isWrite(call) || !this.#hasWriteIn(keyRange(call));
+    return call.written === null || !this.writtenKeys.overlaps(call.written);
   }
 
   add(call: QueuedCall): void {
     this.calls.push(call);
     this.#bytes += payloadBytes(call);
-    if (!isWrite(call)) return;
-    const range = keyRange(call);
-    if (range.rangeEnd.length === 0) this.#writtenKeys.add(toLatin1(range.key));
-    else this.#deletedRanges.push(range);
-  }
-
-  overlaps(other: Batch): boolean {
-    if (this.#deletedRanges.length + other.#deletedRanges.length === 0)
-      return [...other.#writtenKeys].some((key) => this.#writtenKeys.has(key));
-    return other.calls.some((call) => isWrite(call) && this.#hasWriteIn(keyRange(call)));
-  }
-
-  /** Whether a call of this batch writes in `range`. */
-  #hasWriteIn(range: KeyRange): boolean {
-    if (
-      this.#deletedRanges.some(
-        (batchRange) => rangeContains(batchRange, range.key) || rangeContains(range, batchRange.key),
-      )
-    )
-      return true;
-    if (range.rangeEnd.length === 0) return this.#writtenKeys.has(toLatin1(range.key));
-    return [...this.#writtenKeys].some((key) => rangeContains(range, Buffer.from(key, 'latin1')));
+    if (call.written !== null) this.writtenKeys.add(call.written);
   }
 }
 
-function isWrite({ request }: QueuedCall): boolean {
-  return request.$case !== 'requestRange';
+function startTxn({ resolve, ended }: QueuedTxn): Promise<void> {
+  resolve();
+  return ended;
 }
 
-function keyRange({ request }: QueuedCall): KeyRange {
-  if (request.$case === 'requestDeleteRange' || request.$case === 'requestRange') return request.value;
-  if (request.$case === 'requestPut') return { key: request.value.key, rangeEnd: EMPTY_BYTES };
-  throw new Error('transactions are not part of a batch');
+function isWrite({ written }: QueuedCall): boolean {
+  return written !== null;
+}
+
+function listKeys(request: StoreRequest): KeyOrInterval[] {
+  if (request.type !== 'txn') return [toKeyOrInterval(request)];
+  return [...request.compare.map(toKeyOrInterval), ...[...request.success, ...request.failure].flatMap(listKeys)];
+}
+
+function toCallTimeoutMs({ timeout = TIMEOUT_MS }: RequestOptions): number {
+  return toTimeoutMs(timeout, 'The option timeout');
 }
 
 function payloadBytes({ request }: QueuedCall): number {
   return request.$case === 'requestPut' ? request.value.key.length + request.value.value.length : 0;
-}
-
-function rangeContains({ key: from, rangeEnd }: KeyRange, key: Uint8Array): boolean {
-  if (rangeEnd.length === 0) return Buffer.compare(from, key) === 0;
-  const isUnbounded = rangeEnd.length === 1 && rangeEnd[0] === 0;
-  return Buffer.compare(from, key) <= 0 && (isUnbounded || Buffer.compare(key, rangeEnd) < 0);
-}
-
-function toLatin1(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');
 }

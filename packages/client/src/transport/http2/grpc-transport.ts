@@ -1,11 +1,12 @@
-import type { LeaseOptions, StoreRequest, StoreResponse } from '../../store/basic-store.ts';
+import { isRead, type LeaseOptions, type StoreRequest, type StoreResponse } from '../../store/basic-store.ts';
 import { requestLease } from '../../store/lease.ts';
 import type { Lease, RequestOptions } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
+import { URGENT } from '../../support/urgent.ts';
 import { RequestSender } from '../remote/calls.ts';
 import { RemoteTransport } from '../remote/remote-transport.ts';
 import { protobufCodecs, requestToWire, responseFromWire } from '../remote/wire.ts';
-import type { Batcher } from './batcher.ts';
+import type { BatchableRequest, Batcher } from './batcher.ts';
 import type { Failover } from './failover.ts';
 import { grantLease } from './leases.ts';
 
@@ -48,11 +49,10 @@ export class GrpcTransport extends RemoteTransport {
     request: StoreRequest,
     options: RequestOptions & { readonly allowStale?: boolean | undefined },
   ): Promise<StoreResponse> {
-    const isUnbatchable =
-      request.type === 'txn' ||
-      (request.type === 'range' && (options.allowStale === true || request.revision !== undefined));
-    if (this.#batcher === null || isUnbatchable) return super.call(request, options);
-    const { response, revision } = await this.#batcher.add(requestToWire(request), options);
+    if (this.#batcher === null || bypassesBatcher(request, options)) return super.call(request, options);
+    if (request.type === 'txn')
+      return this.#batcher.sendInOrder(request, options, (limits) => super.call(request, limits));
+    const { response, revision } = await this.#batcher.add(requestToWire(request) as BatchableRequest, options);
     return responseFromWire(response?.value ?? {}, revision);
   }
 
@@ -72,4 +72,9 @@ export class GrpcTransport extends RemoteTransport {
     this.#streamConnections.preconnect();
     return this.sender;
   }
+}
+
+function bypassesBatcher(request: StoreRequest, options: { readonly allowStale?: boolean | undefined }): boolean {
+  if (request.type === 'txn') return URGENT in options || isRead(request);
+  return request.type === 'range' && (options.allowStale === true || request.revision !== undefined);
 }
