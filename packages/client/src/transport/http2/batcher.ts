@@ -26,6 +26,7 @@ const SINGLE_CALL_ERRORS: readonly ErrorCode[] = [
   'PermissionDenied',
   'LeaseLost',
   'TooLarge',
+  'NoSpace',
   'Misused',
   'Compacted',
   'Reset',
