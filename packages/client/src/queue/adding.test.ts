@@ -1,3 +1,4 @@
+import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { startVirtualStore } from '../testing/virtual-store.ts';
 
@@ -53,14 +54,50 @@ test('the timeout of addAll limits the wait for each job, but not for the genera
   expect(await queue.addAll([{ value: 4 }])).toBe(1);
 });
 
-test('a value that JSON would empty is rejected or reported with its path', async () => {
-  const { store, warnings } = startVirtualStore();
+test('a value that JSON would empty is rejected with its path', async () => {
+  const { store } = startVirtualStore();
   const queue = store.queue('a');
   await expect(queue.add({ to: [new Set([1])] })).rejects.toThrow('value.to.0 is a Map or a Set');
   await queue.add([new Map(), Object.assign(new Set([1]), { toJSON: () => 'set' })]);
   expect(await queue.waiting()).toMatchObject([{ value: [{}, 'set'] }]);
-  await queue.addAll([1, 2].map(() => ({ value: { cause: new Error('no') } })));
-  expect(warnings).toEqual([expect.stringContaining('value.cause is an Error')]);
+});
+
+test.each([
+  ['an Error', Object.assign(new TypeError('declined'), { code: 402 })],
+  ['an Error', new DOMException('declined')],
+  ['an Error', runInNewContext('new Error("declined")')],
+  ['a promise', Promise.resolve(1)],
+  ['NaN', Number.NaN],
+  ['-Infinity', -Infinity],
+  ['an invalid Date', new Date('never')],
+  ['a Map or a Set', runInNewContext('new Map([[1, 2]])')],
+  ['an instance of RegExp', /a/],
+  ['an instance of ArrayBuffer', new ArrayBuffer(1)],
+  ['an instance of URLSearchParams', new URLSearchParams('a=1')],
+  ['an instance of Map Iterator', new Map([[1, 2]]).keys()],
+])('a value that holds %s is rejected wherever JSON is stored', async (description, field) => {
+  const { store } = startVirtualStore();
+  const refusal = { code: 'Misused', message: expect.stringContaining(`value.field is ${description}.`) };
+  const flag = await store.value('flag', { parse: (json) => json, initial: null });
+  await expect(store.queue('a').add({ field })).rejects.toMatchObject(refusal);
+  await expect(store.register('api', 'a', { field })).rejects.toMatchObject(refusal);
+  await expect(flag.update(() => ({ field }))).rejects.toMatchObject(refusal);
+});
+
+test('a value may hold instances whose fields or toJSON carry their contents', async () => {
+  const queue = startVirtualStore().store.queue('a');
+  const tagged = { [Symbol.toStringTag]: 'Money', cents: 5 };
+  const error = Object.assign(new Error('declined'), { toJSON: () => 'declined' });
+  await queue.add([new URL('http://a/'), new Date(0), Buffer.of(1), tagged, error, Object.create(null), null]);
+  expect((await queue.waiting())[0]?.value).toEqual([
+    'http://a/',
+    '1970-01-01T00:00:00.000Z',
+    { type: 'Buffer', data: [1] },
+    { cents: 5 },
+    'declined',
+    {},
+    null,
+  ]);
 });
 
 test('a job is delayed until a date', async () => {

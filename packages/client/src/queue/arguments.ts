@@ -1,17 +1,8 @@
-/** Converts the values and due times that programs pass to a queue. */
-import { toJson } from '../recipes/shared/arguments.ts';
+/** Converts the due times that programs pass to a queue. */
 import type { Duration } from '../store/types.ts';
 import type { Clock } from '../support/clock.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { misuseError } from '../support/error.ts';
-import { warnOnce } from '../support/warnings.ts';
-
-export function serializeValue(value: unknown): string {
-  return toJson(value, (path) => {
-    const message = `A job's ${path} is an Error, whose message and stack JSON drops. Pass the fields that the job needs.`;
-    warnOnce('ErrorInValue', 'job', message);
-  });
-}
 
 /** A date in the past means no delay. */
 export function toDelayMs(after: Duration | Date, clock: Clock, name: string): number {

@@ -1,6 +1,8 @@
 /** Checks the names and values that programs pass to recipes. */
 import { describeType, misuseError } from '../../support/error.ts';
 
+const JSON_TYPES = ['Object', 'Array', 'String', 'Number', 'Boolean'];
+
 export function checkName(name: string, subject: string): void {
   if (typeof name !== 'string' || name === '')
     throw misuseError(`${subject} needs a name, but the argument is ${describeType(name)}. Use a non-empty string.`);
@@ -8,16 +10,17 @@ export function checkName(name: string, subject: string): void {
     throw misuseError(`${subject} has a name with a lone surrogate, which UTF-8 cannot store. Use toWellFormed().`);
 }
 
-/** Rejects a `Map` or `Set` with members, which JSON would drop. `onError` is called with the path of each `Error`. */
-export function toJson(value: unknown, onError?: (path: string) => void): string {
+/** Rejects a value whose contents JSON would drop, and names its path. */
+export function toJson(value: unknown): string {
   const paths = new Map<unknown, string>();
-  function check(this: unknown, key: string, field: unknown): unknown {
-    if (typeof field !== 'object') return field;
+  function check(this: Record<string, unknown>, key: string, field: unknown): unknown {
+    if (typeof field !== 'object' && (typeof field !== 'number' || Number.isFinite(field))) return field;
     const path = paths.has(this) ? `${paths.get(this)}.${key}` : 'value';
     paths.set(field, path);
-    if (field instanceof Error) onError?.(path);
-    if ((field instanceof Map || field instanceof Set) && field.size > 0)
-      throw new Error(`${path} is a Map or a Set. Use an object or an array.`);
+    // The `toJSON` of an invalid Date returns null.
+    const isInvalidDate = field === null && typeName(this[key]) === 'Date';
+    const loss = isInvalidDate ? 'an invalid Date. Check how it was parsed' : describeLoss(field);
+    if (loss !== null) throw new Error(`${path} is ${loss}.`);
     return field;
   }
   let json: string | undefined;
@@ -31,4 +34,22 @@ export function toJson(value: unknown, onError?: (path: string) => void): string
       `The value is ${describeType(value)}, which is not JSON-serializable. Use an object, an array, a string, a number, a boolean or null.`,
     );
   return json;
+}
+
+/** Returns what `field` is and what to pass instead, or null if JSON keeps its contents. */
+function describeLoss(field: object | number | null): string | null {
+  if (typeof field === 'number') return `${field}. Use a finite number, a string or null`;
+  const type = typeName(field);
+  if (type === 'Error' || field instanceof Error) return 'an Error. Pass its message, and other fields that are needed';
+  if (type === 'Promise') return 'a promise. Await it';
+  if (field === null || JSON_TYPES.includes(type) || Object(field).size === 0 || Object(field).length === 0)
+    return null;
+  if (type === 'Map' || type === 'Set') return 'a Map or a Set. Use an object or an array';
+  // Built-in objects, such as a RegExp or Headers, keep their contents out of sight.
+  return Object.keys(field).length === 0 ? `an instance of ${type}. Use a string, an object or an array` : null;
+}
+
+/** Unlike `instanceof`, this also recognizes a value from another realm, such as a test runner's. */
+function typeName(value: unknown): string {
+  return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }
