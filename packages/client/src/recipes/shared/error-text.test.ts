@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { errorText } from './error-text.ts';
+import { errorDetails, errorText, MAX_ERROR_LENGTH } from './error-text.ts';
 
 const circular: Record<string, unknown> = {};
 circular['self'] = circular;
@@ -17,4 +17,16 @@ test.each([
   [circular, 'an error without a message'],
 ])('thrown value %# is converted to a readable message', (thrown, message) => {
   expect(errorText(thrown)).toBe(message);
+});
+
+test.each([
+  ['a string', new Error('failed', { cause: 'declined' }), /\nCaused by: declined$/],
+  ['an object', new Error('failed', { cause: { message: 'no', status: 402 } }), /by: {"message":"no","status":402}$/],
+  ['a circular object', new Error('failed', { cause: circular }), /by: an error without a message$/],
+  ['behind a long message', new Error('x'.repeat(50_000), { cause: new Error('declined') }), /by: Error: declined/],
+  ['that of a thrown object', { message: 'failed', cause: new Error('declined') }, /by: Error: declined\n +at /],
+  ['behind another', new Error('a', { cause: new Error('b', { cause: 404 }) }), /by: Error: b\n[^]*by: 404$/],
+])('the details keep a cause that is %s', (_, thrown, expected) => {
+  expect(errorDetails(thrown)).toMatch(expected);
+  expect(errorDetails(thrown)?.length).toBeLessThan(1.1 * MAX_ERROR_LENGTH);
 });

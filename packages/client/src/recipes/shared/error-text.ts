@@ -13,17 +13,31 @@ export function errorText(error: unknown): string {
   }
 }
 
-/** Returns the stack traces of the error and its causes, or undefined if the value is not an `Error`. Never throws. */
+/** Returns the error's stack trace and its causes, or undefined if it has neither. Never throws. */
 export function errorDetails(error: unknown): string | undefined {
-  const stacks: string[] = [];
+  const chain = [error];
   try {
-    for (let cause = error; cause instanceof Error && stacks.length < MAX_CAUSES; cause = cause.cause) {
-      stacks.push(String(cause.stack ?? errorText(cause)));
-    }
+    for (let { cause } = Object(error); cause !== undefined && chain.length <= MAX_CAUSES; { cause } = Object(cause))
+      chain.push(cause);
   } catch {
-    // A getter threw. The stacks collected so far are still useful.
+    // A getter threw. The causes collected so far are still useful.
   }
-  return stacks.length === 0 ? undefined : truncate(stacks.join('\nCaused by: '));
+  if (chain.length === 1 && !(error instanceof Error)) return undefined;
+  // Each gets a share of the length, so that a long message leaves room for its cause.
+  const maxLength = Math.floor(MAX_ERROR_LENGTH / chain.length);
+  return chain.map((each) => truncate(describeFully(each), maxLength)).join('\nCaused by: ');
+}
+
+/** A cause may be any value, such as the body of a response. */
+function describeFully(error: unknown): string {
+  try {
+    const { stack } = Object(error);
+    if (typeof stack === 'string') return stack;
+    if (typeof error === 'object' && !(error instanceof Error)) return JSON.stringify(error);
+  } catch {
+    // The value has a cycle, or a getter that throws.
+  }
+  return errorText(error);
 }
 
 function extractMessage(error: unknown): string {
@@ -38,6 +52,6 @@ function extractMessage(error: unknown): string {
   return text === '[object Object]' ? JSON.stringify(error) : text;
 }
 
-function truncate(text: string): string {
-  return (text.length <= MAX_ERROR_LENGTH ? text : `${text.slice(0, MAX_ERROR_LENGTH)} …`).toWellFormed();
+function truncate(text: string, maxLength = MAX_ERROR_LENGTH): string {
+  return (text.length <= maxLength ? text : `${text.slice(0, maxLength)} …`).toWellFormed();
 }
