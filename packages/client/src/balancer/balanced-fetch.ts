@@ -18,7 +18,7 @@ import {
 } from '@polder/resilience/internal';
 import { argumentTypeError, ClientError, misuseError, redactAddress } from '../support/error.ts';
 import type { BackendCall, CallResult } from './backend-call.ts';
-import { type Backends, parseBackendUrl, startCall } from './backends.ts';
+import { type Backends, EXPLAIN_NO_BACKEND, parseBackendUrl, startCall } from './backends.ts';
 
 /** The options of `fetch`, and whether the request may be retried. */
 export interface BalancedInit extends RequestInit {
@@ -108,7 +108,7 @@ export class BalancedCall implements BalancedRequest {
     const backend =
       startCall(this.#backends, (address) => !this.#triedAddresses.has(address)) ??
       startCall(this.#backends, () => true);
-    if (backend === null) throw noBackendError(this.#triedAddresses.size > 0);
+    if (backend === null) throw noBackendError(this.#backends, this.#triedAddresses.size > 0);
     this.#triedAddresses.add(backend.address);
     const instance = redactAddress(backend.address);
     this.instance = instance;
@@ -177,8 +177,8 @@ function headerTimeoutError(instance: string, timeoutMs: number): Error {
   return Object.defineProperty(new DOMException(message, 'TimeoutError'), 'code', { value: 'TIMEOUT' });
 }
 
-function noBackendError(hasTriedAnyBackend: boolean): ClientError {
+function noBackendError(backends: Backends, hasTriedAnyBackend: boolean): ClientError {
   if (hasTriedAnyBackend)
     return new ClientError('NoAnswer', 'unknown', 'The call failed, and no other backend is available for a retry.');
-  return new ClientError('NoAnswer', 'notApplied', 'There is no backend. Start one, or wait until one is registered.');
+  return new ClientError('NoAnswer', 'notApplied', backends[EXPLAIN_NO_BACKEND]());
 }

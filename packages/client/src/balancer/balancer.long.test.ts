@@ -242,6 +242,36 @@ describe('registered services', () => {
     expect(reportedErrors).toHaveLength(3);
   });
 
+  test.each([
+    [{ address: '10.0.0.1', family: 'IPv4', port: 8123 }, 'http://10.0.0.1:8123/orders'],
+    [{ address: '::1', family: 'IPv6', port: 8123 }, 'http://[::1]:8123/orders'],
+    [{ address: '[::1]', port: '8123' }, 'http://[::1]:8123/orders'],
+    [{ address: 'https://api/v1', port: 8443 }, 'https://api:8443/v1/orders'],
+    [{ address: 'api:80', port: 9090 }, 'http://api/orders'],
+    [{ address: 'api', port: null }, 'http://api/orders'],
+  ])('a service that is registered as %j is called at %s', async (value, expectedUrl) => {
+    const { push, source } = createServiceStream();
+    using api = balancer(source, { fetch: async (url) => new Response((url as URL).href) });
+    await push(value);
+    expect(await (await api.fetch('/orders')).text()).toBe(expectedUrl);
+  });
+
+  test.each([
+    [{ address: '::1:8123' }, '"::1:8123" is not a valid backend address'],
+    [{ host: 'api', port: 8123 }, 'has no "address"'],
+    [{ address: 'api', port: 'http' }, '"api:http" is not a valid backend address'],
+    [{ address: '::', port: 8123 }, '"::" with port 8123 names no machine'],
+  ])('if only %j is registered, a call names that entry until it is gone', async (value, reason) => {
+    const { push, source } = createServiceStream();
+    using api = balancer(source);
+    await push(value);
+    await expect(api.fetch('/')).rejects.toThrow(new RegExp(`The service \\S+ was skipped: .*${reason}`));
+    const nextChange = new Promise<void>((resolve) => void api.subscribe(resolve));
+    await push();
+    await nextChange;
+    await expect(api.fetch('/')).rejects.toThrow('There is no backend. Start one');
+  });
+
   test('if the source fails, the last list stays in use and the `lost` signal aborts', async () => {
     const { push, fail, source } = createServiceStream();
     using api = balancer(source);

@@ -9,7 +9,7 @@ import { argumentTypeError, misuseError } from '../support/error.ts';
 import { checkOptions, requireType } from '../support/options.ts';
 import { toSocketAddress } from '../support/socket-address.ts';
 import type { BackendCall, CallResult } from './backend-call.ts';
-import { type Backends, parseBackendUrl, startCall } from './backends.ts';
+import { type Backends, EXPLAIN_NO_BACKEND, parseBackendUrl, startCall } from './backends.ts';
 
 type Connection = InstanceType<typeof experimental.LeafLoadBalancer>;
 type Addresses = Parameters<experimental.LoadBalancer['updateAddressList']>[0];
@@ -282,7 +282,8 @@ class BackendsPolicy implements experimental.LoadBalancer {
     } else if (states.has(State.CONNECTING) || states.has(State.IDLE)) {
       this.#channel.updateState(State.CONNECTING, new experimental.QueuePicker(this), null);
     } else {
-      const details = states.size === 0 ? 'There is no backend.' : `No backend can be reached. ${this.#lastError}`;
+      const noBackend = this.#backends?.[EXPLAIN_NO_BACKEND]() ?? 'There is no backend.';
+      const details = states.size === 0 ? noBackend : `No backend can be reached. ${this.#lastError}`;
       this.#channel.updateState(State.TRANSIENT_FAILURE, new experimental.UnavailablePicker({ details }), details);
     }
   }
