@@ -101,23 +101,25 @@ test('the due times of random patterns in random zones match a minute-by-minute 
   fc.assert(property, { numRuns: 30, endOnFailure: true });
 });
 
-test('finds the next due day of a random pattern across month and year boundaries', () => {
+test('finds every due day of a random pattern in four whole years', () => {
+  const days = Array.from({ length: 4 * 365 + 1 }, (_, day) => new Date(Date.UTC(2027, 0, 1 + day)));
+  const endMs = Date.UTC(2031, 0, 1);
   const fields = fc.tuple(arbitraryField(1, 31, 2), arbitraryField(1, 12, 2), arbitraryField(0, 6, 6));
-  const property = fc.property(fields, fc.noBias(fc.nat(3_000)), ([day, month, weekday], startDay) => {
-    const startMs = Date.UTC(2027, 0, 1 + startDay);
-    const matches = (date: Date): boolean => {
+  const property = fc.property(fields, ([day, month, weekday]) => {
+    const dueDays = days.filter((date) => {
       const [matchesDay, matchesWeekday] = [day.matches(date.getUTCDate()), weekday.matches(date.getUTCDay())];
       const matchesDate =
         day === WILDCARD || weekday === WILDCARD ? matchesDay && matchesWeekday : matchesDay || matchesWeekday;
       return matchesDate && month.matches(date.getUTCMonth() + 1);
-    };
-    let days = 1;
-    while (days < 1_500 && !matches(new Date(startMs + days * DAY))) days++;
-    fc.pre(days < 1_500);
+    });
+    fc.pre(dueDays.length > 0);
     const text = `0 0 ${day.text} ${month.text} ${weekday.text}`;
-    expect(cronTimetable(text).msUntilNextRun(startMs) / DAY, `${text} after ${new Date(startMs).toISOString()}`).toBe(
-      days,
-    );
+    const { msUntilNextRun } = cronTimetable(text);
+    // A process may ask on any day, and not only after a run.
+    const actual = days.map((date) => date.getTime() - 1).map((ms) => Math.min(ms + msUntilNextRun(ms), endMs));
+    let next = 0;
+    const expected = days.map((date) => (dueDays[next] === date ? dueDays[next++] : dueDays[next])?.getTime() ?? endMs);
+    expect(actual, text).toEqual(expected);
   });
-  fc.assert(property, { numRuns: 1_000 });
+  fc.assert(property, { numRuns: 200, endOnFailure: true });
 });

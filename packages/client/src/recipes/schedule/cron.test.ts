@@ -4,6 +4,7 @@ import type { ScheduledRun, ScheduleTimes } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
+import { cronTimetable } from './cron.ts';
 
 const HOUR = 3_600_000;
 let clock = new VirtualClock();
@@ -176,4 +177,12 @@ test.each([
 ])('a schedule with the times %j is rejected', async (times, message) => {
   const { completion } = scheduleAt('2030-01-01T07:00Z', times as ScheduleTimes).start();
   await expect(completion).rejects.toMatchObject({ code: 'Misused', message: expect.stringMatching(message) });
+});
+
+test.each([
+  ['0 3 1,15,30 * *', '2031-02-16', '2031-03-01T03:00Z'],
+  ['0 9 1-7 * 1', '2031-04-01', '2031-04-01T09:00Z'],
+  ['0 9 1-7 * +1', '2031-04-01', '2031-04-07T09:00Z'],
+])('the first run of "%s" from %s on is at %s', (pattern, start, expected) => {
+  expect(cronTimetable(pattern).msUntilNextRun(Date.parse(start))).toBe(Date.parse(expected) - Date.parse(start));
 });
