@@ -1,19 +1,11 @@
 import { withDefaults } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
 import { type RequestIdentity } from '../http/request-identity.ts';
-import {
-  type CopyOutcome,
-  distinguish,
-  findAudience,
-  findScope,
-  type Scope,
-  shareOutcome,
-  warnIfCookieIsShared,
-} from '../http/sharing.ts';
+import { type CopyOutcome, distinguish, findAudience, findScope, type Scope, shareOutcome } from '../http/sharing.ts';
 import { type Call, markAsShared, type Work } from '../pipeline/call.ts';
 import { type Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
-import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
+import { type PipelinePart, Policy, type PolicyOptions, type ServiceSettings } from '../pipeline/policy.ts';
 
 const MAX_SCOPES = 1_000;
 
@@ -67,8 +59,11 @@ export class Coalesce extends Policy<never, 'key'> {
    * @internal Creates this policy's pipeline part. It is a `Branch`, which means that it runs the inner policies
    * itself.
    */
-  override createPart(): PipelinePart {
-    const branch: Branch = { execute: (inner, work, call, context) => this.#execute(inner, work, call, context) };
+  override createPart(_depth: number, service?: ServiceSettings): PipelinePart {
+    const ignoresCredentials = service?.ignoresCredentials ?? false;
+    const branch: Branch = {
+      execute: (inner, work, call, context) => this.#execute(inner, work, call, context, ignoresCredentials),
+    };
     return { type: 'branch', branch };
   }
 
@@ -77,7 +72,13 @@ export class Coalesce extends Policy<never, 'key'> {
     return { flights: flights.length, joined: this.#joinedCount };
   }
 
-  async #execute(inner: Frame, work: Work<unknown>, call: Call, context: Context): Promise<Outcome<unknown>> {
+  async #execute(
+    inner: Frame,
+    work: Work<unknown>,
+    call: Call,
+    context: Context,
+    ignoresCredentials: boolean,
+  ): Promise<Outcome<unknown>> {
     const { key, request } = call.options ?? {};
     const runAlone = async (): Promise<Outcome<unknown>> =>
       (await inner.run(work, call.innerOptions(context, context.signal), false)) as Outcome<unknown>;
@@ -90,11 +91,11 @@ export class Coalesce extends Policy<never, 'key'> {
       return outcome;
     }
     const scope = this.#scopes.get(key);
-    if (scope === 'caller') return this.#learnScope(key, await runAlone(), request);
-    const distinction = distinguish(request) + (scope === 'everybody' ? '' : (request?.credentials ?? ''));
+    if (scope === 'caller') return this.#learnScope(key, await runAlone(), ignoresCredentials);
+    const distinction = distinguish(request) + (scope === 'everybody' ? '' : (request?.sender ?? ''));
     const running = this.#flights.get(key)?.get(distinction);
     const isJoining = running !== undefined && isJoinable(running);
-    const flight = isJoining ? running : this.#start(key, distinction, inner, work, call, context);
+    const flight = isJoining ? running : this.#start(key, distinction, inner, work, call, context, ignoresCredentials);
     const { signal } = context;
     const leave = flight.callers.add(signal);
     if (isJoining) {
@@ -103,21 +104,20 @@ export class Coalesce extends Policy<never, 'key'> {
       const outcome = await flight.outcome;
       const isIdentified = request !== undefined || flight.request !== undefined;
       if (
-        findScope(outcome, flight.request) === 'caller' ||
+        findScope(outcome, ignoresCredentials) === 'caller' ||
         (isIdentified && !findAudience(outcome, flight.request)(request))
       ) {
         leave();
         return runAlone();
       }
-      warnIfCookieIsShared(outcome, request, call.reporter.pipeline);
     }
     const copyOutcome = await flight.outcomeFactory;
     if (signal.aborted) return { ok: false, error: signal.reason };
     return isJoining ? markAsShared({ ...copyOutcome(signal, false) }) : copyOutcome(signal, true);
   }
 
-  #learnScope(key: string, outcome: Outcome<unknown>, request: RequestIdentity | undefined): Outcome<unknown> {
-    const scope = findScope(outcome, request);
+  #learnScope(key: string, outcome: Outcome<unknown>, ignoresCredentials: boolean): Outcome<unknown> {
+    const scope = findScope(outcome, ignoresCredentials);
     if (scope === 'user') this.#scopes.delete(key);
     else if (this.#scopes.set(key, scope).size > MAX_SCOPES)
       this.#scopes.delete(this.#scopes.keys().next().value as string);
@@ -125,14 +125,22 @@ export class Coalesce extends Policy<never, 'key'> {
   }
 
   /** Starts a flight. It has its own signal, because the first caller may abort while others still wait. */
-  #start(key: string, distinction: string, inner: Frame, work: Work<unknown>, call: Call, context: Context): Flight {
+  #start(
+    key: string,
+    distinction: string,
+    inner: Frame,
+    work: Work<unknown>,
+    call: Call,
+    context: Context,
+    ignoresCredentials: boolean,
+  ): Flight {
     const callers = new Callers();
     const { signal } = callers.controller;
     // The outcome is shared, so it must depend neither on this caller's deadline nor on its earlier errors.
     const options = { ...call.innerOptions(context, signal), parent: undefined, failure: undefined };
     const outcome = inner.run(work, options, false) as Promise<Outcome<unknown>>;
     const outcomeFactory = outcome.then((result) => {
-      this.#learnScope(key, result, options.request);
+      this.#learnScope(key, result, ignoresCredentials);
       const byRequest = this.#flights.get(key);
       if (byRequest?.get(distinction) === flight) byRequest.delete(distinction);
       if (byRequest?.size === 0) this.#flights.delete(key);

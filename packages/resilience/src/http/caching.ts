@@ -77,12 +77,19 @@ function listUncachedFields(headers: unknown): string[] {
   );
 }
 
-/** Decides what a successful result does to the cache. A value without an HTTP status is always stored. */
-export function decideCacheAction(value: unknown, request: RequestIdentity | undefined): CacheAction {
+/** Decides what a successful result does to the cache. A value without an HTTP status is stored unless it sets a cookie. */
+export function decideCacheAction(
+  value: unknown,
+  request: RequestIdentity | undefined,
+  ignoresCredentials: boolean,
+): CacheAction {
   const status = getHttpStatus(value);
   const audience = findAudience({ ok: true, value }, request);
+  const isForOneRequest = findScope({ ok: true, value }, ignoresCredentials) === 'caller';
   if (status === undefined || status < 200)
-    return { type: 'store', limits: { usableForMs: Infinity, audience, validator: undefined }, isPublic: false };
+    return isForOneRequest
+      ? { type: 'discard' }
+      : { type: 'store', limits: { usableForMs: Infinity, audience, validator: undefined }, isPublic: false };
   const { headers } = value as { readonly headers?: unknown };
   const validator = getHeader(headers, 'etag') ?? getHeader(headers, 'last-modified');
   if (status === 304) return { type: 'confirm', validator };
@@ -91,8 +98,7 @@ export function decideCacheAction(value: unknown, request: RequestIdentity | und
   const usableForMs = getUsableForMs(headers, directives);
   // Only a `Response` can be copied without some of its fields.
   const hasUncachedField = !isResponse(value) && listUncachedFields(headers).some((name) => name in asFields(headers));
-  const isForOneGuest = directives.has('private') && findScope({ ok: true, value }, request) === 'caller';
-  if (request?.forbidsStoring || isForOneGuest || usableForMs <= 0 || hasUncachedField || !audience(request))
+  if (request?.forbidsStoring || isForOneRequest || usableForMs <= 0 || hasUncachedField || !audience(request))
     return { type: 'discard' };
   return { type: 'store', limits: { usableForMs, audience, validator }, isPublic: isPublic(value) };
 }

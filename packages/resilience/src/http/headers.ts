@@ -5,6 +5,8 @@ export function getHeader(headers: unknown, name: string): string | undefined {
   const { get } = headers as { get?: unknown };
   const value: unknown =
     typeof get === 'function' ? get.call(headers, name) : (headers as Record<string, unknown>)[name];
+  // Node's clients give a list for a repeated header, and always for Set-Cookie.
+  if (Array.isArray(value) && value.length > 0) return value.join(', ');
   return typeof value === 'string' ? value.trim() : undefined;
 }
 

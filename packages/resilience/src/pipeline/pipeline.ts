@@ -11,6 +11,7 @@ import {
   Runner,
   type RunOptionName,
   type RunOptionsArgs,
+  type ServiceSettings,
   type SubstituteOf,
 } from './policy.ts';
 import { type PipelineCounters, type PipelineEvent, Reporter } from './reporter.ts';
@@ -42,7 +43,7 @@ export class Pipeline<Substitute = never, RequiredOptions extends RunOptionName 
   readonly #runtime: Runtime;
   #isolationCount = 0;
 
-  constructor(name: string, policies: readonly [AnyPolicy, ...AnyPolicy[]]) {
+  constructor(name: string, policies: readonly [AnyPolicy, ...AnyPolicy[]], service?: ServiceSettings) {
     super();
     checkPolicies(name, policies);
     const runtime = policies[0].runtime;
@@ -56,7 +57,7 @@ export class Pipeline<Substitute = never, RequiredOptions extends RunOptionName 
     this.policies = policies;
     this.#runtime = runtime;
     this.#reporter = new Reporter(name);
-    this.#frame = buildFrame(policies, runtime, this.#reporter);
+    this.#frame = buildFrame(policies, runtime, this.#reporter, service);
     this.#admissionStages = collectAdmissionStages(policies);
   }
 
