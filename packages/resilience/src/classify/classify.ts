@@ -9,7 +9,7 @@ import { type ClassTraits, type OutcomeClass, TRAITS } from './outcome-class.ts'
 import { classifyServiceError } from './service-error.ts';
 
 /** The maximum number of nested causes to inspect. It is well above what any library produces. */
-const MAX_CAUSES = 30;
+export const MAX_CAUSES = 30;
 
 const BUG_NAMES = new Set([
   'TypeError',
@@ -70,11 +70,18 @@ const MORE_SPECIFIC_CLASSES: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
   'nonRetryable',
 ]);
 
-function classifyCauses(error: object, seen: Set<unknown>): OutcomeClass {
+/** Returns the errors that an error wraps. */
+export function listCauses(error: object): unknown[] {
   // Sequelize stores the cause in `original`, and GraphQL clients store it in `networkError`.
   const { cause, original, networkError, errors } = error as Readonly<Record<string, unknown>>;
-  const nestedErrors: readonly unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_CAUSES) : [];
-  const classes = [cause, original, networkError, ...nestedErrors].map((each) => classifyError(each, seen));
+  const nestedErrors: readonly unknown[] = Array.isArray(errors) ? errors : [];
+  return [cause, original, networkError, ...nestedErrors].filter((each) => each !== undefined && each !== null);
+}
+
+function classifyCauses(error: object, seen: Set<unknown>): OutcomeClass {
+  const classes = listCauses(error)
+    .slice(0, MAX_CAUSES)
+    .map((each) => classifyError(each, seen));
   // If any one attempt may have been executed, the whole outcome is ambiguous.
   const ambiguousClass = classes.find((each) => TRAITS[each].isAmbiguous);
   return ambiguousClass ?? classes.find((each) => each !== 'unclassified') ?? 'unclassified';
@@ -100,7 +107,7 @@ const AMBIGUOUS_STATUSES = new Set([408, 500, 502, 504, 520, 524]);
  * Classifies an HTTP status. A 503 response counts as `refused` if it is returned rather than thrown. Returned
  * responses are retried only if the caller opts in, which declares the request safe to retry.
  */
-function classifyStatus(status: number | undefined, defaultClass: OutcomeClass): OutcomeClass {
+export function classifyStatus(status: number | undefined, defaultClass: OutcomeClass): OutcomeClass {
   if (status === undefined || status < 400) return defaultClass;
   if (status === 429) return 'limited';
   if (status === 425 || status === 503) return 'refused';

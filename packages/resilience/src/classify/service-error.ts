@@ -34,7 +34,7 @@ const GRPC_CLASSES: readonly (readonly [string, OutcomeClass | undefined])[] = [
  * Classifies errors of `@grpc/grpc-js` and Connect (numeric codes) and of protobuf-ts (code names). The error must have
  * `metadata` or `details`. That excludes DOMException, whose numeric codes mean something else.
  */
-function classifyGrpc(error: object): OutcomeClass | undefined {
+export function classifyGrpc(error: object): OutcomeClass | undefined {
   const { code } = error as Fields;
   if (!('metadata' in error || 'details' in error)) return undefined;
   return GRPC_CLASSES.find(([name], index) => code === index || code === name)?.[1];

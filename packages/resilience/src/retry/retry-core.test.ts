@@ -30,7 +30,7 @@ function expectedAttempts(
   idempotent: boolean,
 ): number {
   const isRetryable = (outcome: OutcomeName) =>
-    outcome === 'refused' || outcome === 'genericError' || (outcome === 'connectionReset' && idempotent);
+    outcome === 'refused' || ((outcome === 'genericError' || outcome === 'connectionReset') && idempotent);
   const firstNonRetryable = outcomes.findIndex((outcome) => !isRetryable(outcome));
   return Math.min(firstNonRetryable === -1 ? outcomes.length : firstNonRetryable + 1, maxRetries + 1, tokens + 1);
 }

@@ -1,3 +1,4 @@
+import { causeChain } from '../base/fields.ts';
 import { Listeners } from '../base/listeners.ts';
 import {
   checkCallback,
@@ -18,6 +19,7 @@ import {
   ResilienceError,
 } from '../base/outcome.ts';
 import { classify, getTraits } from '../classify/classify.ts';
+import { provesNoEffect } from '../classify/no-effect.ts';
 import type { OutcomeClass } from '../classify/outcome-class.ts';
 import { claimsNoEffect } from '../classify/service-error.ts';
 import { isFromSafeRequest, wasRetriedByLibrary } from '../http/client-errors.ts';
@@ -26,7 +28,7 @@ import { FailedResponse } from '../http/response.ts';
 import { retryAfterOf } from '../http/retry-after.ts';
 import type { Call } from '../pipeline/call.ts';
 import { type Context } from '../pipeline/context.ts';
-import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
+import { type PipelinePart, Policy, type PolicyOptions, type ServiceSettings } from '../pipeline/policy.ts';
 import {
   ADMITTED,
   type EnterResult,
@@ -83,8 +85,8 @@ export interface RetryOptions extends PolicyOptions {
    */
   readonly on?: OutcomePredicate;
   /**
-   * Whether the work is safe to execute twice. If not, a failure with an unknown outcome is not retried. Default: true
-   * only if the error comes from a GET, HEAD or OPTIONS request.
+   * Whether the work is safe to execute twice. With `false`, only a failure that proves that it had no effect is retried.
+   * Default: false in a `service`. Elsewhere, unrecognized errors and those of a GET, HEAD or OPTIONS request are retried too.
    */
   readonly idempotent?: boolean;
   /**
@@ -124,7 +126,7 @@ export const RETRY_DEFAULTS = {
 } as const;
 
 /**
- * Identifies a call that ran out of retries, by the serial numbers of its first and last attempts. Serial numbers order
+ * Identifies a call on which a policy gave up, by the serial numbers of its first and last attempts. Serial numbers order
  * all attempts in this process by start time.
  */
 interface AttemptRange {
@@ -134,6 +136,8 @@ interface AttemptRange {
 
 /** Errors whose retries were exhausted. Outer retry policies skip them, so that nested retries do not multiply. */
 const exhaustedErrors = new WeakMap<object, AttemptRange>();
+/** Errors after which work that is not idempotent may have had an effect. An outer policy would repeat that work too. */
+const unrepeatableErrors = new WeakMap<object, AttemptRange>();
 
 export class Retry extends Policy {
   readonly core: RetryCore;
@@ -168,8 +172,15 @@ export class Retry extends Policy {
   }
 
   /** @internal */
-  override createPart(depth: number): PipelinePart {
-    const stage = new RetryStage(this.core, this.options, this.#listeners, depth, this instanceof FailoverRetry);
+  override createPart(depth: number, service?: ServiceSettings): PipelinePart {
+    const stage = new RetryStage(
+      this.core,
+      this.options,
+      this.#listeners,
+      depth,
+      this instanceof FailoverRetry,
+      service !== undefined,
+    );
     return { type: 'stage', stage, cancels: false, gate: false };
   }
 
@@ -209,6 +220,7 @@ class RetryStage implements Stage {
   readonly #listeners: Listeners<RetryEvent>;
   readonly #depth: number;
   readonly #onlyFailsOver: boolean;
+  readonly #isInService: boolean;
 
   constructor(
     core: RetryCore,
@@ -216,8 +228,10 @@ class RetryStage implements Stage {
     listeners: Listeners<RetryEvent>,
     depth: number,
     onlyFailsOver: boolean,
+    isInService: boolean,
   ) {
     this.#onlyFailsOver = onlyFailsOver;
+    this.#isInService = isInService;
     this.#core = core;
     this.#options = options;
     this.#listeners = listeners;
@@ -257,17 +271,21 @@ class RetryStage implements Stage {
     const wasRejectedByTarget = outcomeClass === 'unavailable' && retryAfterMs !== undefined;
     const cannotRunAgain = call.options?.once === true && call.hasStarted && !failsOver;
     const isRedirected = call.hasStarted && call.context !== null && mayHaveBeenRedirected(call.context, outcome);
+    const idempotent = this.#resolveIdempotent(call, outcome, outcomeClass);
+    const isUnrepeatable = idempotent === false && call.hasStarted && (isRedirected || !provesNoEffect(outcome));
     const failure = {
       retryable: retryable && outcomeClass !== 'aborted' && outcomeClass !== 'nonRetryable',
       ambiguous:
         cannotRunAgain ||
+        isUnrepeatable ||
         (getTraits(outcomeClass).isAmbiguous && !wasRejectedByTarget) ||
         (isRedirected && mayBeHttpOutcome(outcomeClass, outcome)),
-      idempotent: !cannotRunAgain && this.#isIdempotent(call, outcome, isRedirected),
+      // After a redirect, the HTTP method in the error is ignored, because a POST may have been redirected to a GET.
+      idempotent: !cannotRunAgain && (idempotent ?? (!outcome.ok && !isRedirected && isFromSafeRequest(outcome.error))),
       retriedWithin:
         this.#options.nested !== true &&
         !outcome.ok &&
-        (didInnerPolicyGiveUp(serial, outcome.error) || wasRetriedByLibrary(outcome.error)),
+        (didInnerPolicyGiveUp(exhaustedErrors, serial, outcome.error) || wasRetriedByLibrary(outcome.error)),
       isBudgetExempt: this.#isBudgetExempt(call, outcomeClass),
       retryAfterMs,
       deadline: Math.min(call.deadline, retryState.deadline),
@@ -288,8 +306,9 @@ class RetryStage implements Stage {
     }
     call.reporter.gaveUp(attempt, decision.reason, outcome);
     if (!outcome.ok && claimsNoEffect(outcome.error)) call.fail(retryState.ambiguousError ?? outcome.error);
-    if (!outcome.ok)
-      this.#giveUpOnError(call, call.error, decision.reason, { first: retryState.firstSerial, last: serial });
+    const attempts = { first: retryState.firstSerial, last: serial };
+    if (isUnrepeatable) noteGiveUp(unrepeatableErrors, call.error, attempts);
+    if (!outcome.ok) this.#giveUpOnError(call, call.error, decision.reason, attempts);
     // Polling has exhausted the budget. Fail the call, because returning the last value would hide why polling stopped.
     else if (decision.reason === 'budget' && outcomeClass === 'success') call.fail(createBudgetError(outcome.value));
     else call.gaveUp = decision.reason;
@@ -303,10 +322,16 @@ class RetryStage implements Stage {
     return !hasStarted && isResilienceError(error) && error.code === 'RATE_LIMITED';
   }
 
-  /** After a redirect, the HTTP method in the error is ignored, because a POST may have been redirected to a GET. */
-  #isIdempotent(call: Call, outcome: Outcome<unknown>, isRedirected: boolean): boolean {
+  /** Returns undefined if neither the caller, this policy, its service nor an inner policy says whether the work is idempotent. */
+  #resolveIdempotent(call: Call, outcome: Outcome<unknown>, outcomeClass: OutcomeClass): boolean | undefined {
     const declared = call.options?.idempotent ?? this.#options.idempotent;
-    return declared ?? (!outcome.ok && !isRedirected && isFromSafeRequest(outcome.error));
+    // A success is repeated only because `on` asks for polling.
+    if (declared !== undefined || outcomeClass === 'success') return declared;
+    const serial = call.context?.serial ?? 0;
+    const errors = outcome.ok ? [] : [...causeChain(outcome.error)];
+    return this.#isInService || errors.some((error) => didInnerPolicyGiveUp(unrepeatableErrors, serial, error))
+      ? false
+      : undefined;
   }
 
   #retryAfterMs(call: Call, outcome: Outcome<unknown>): number | undefined {
@@ -316,7 +341,7 @@ class RetryStage implements Stage {
 
   #giveUpOnError(call: Call, error: unknown, reason: GiveUpReason, attempts: AttemptRange): void {
     const isExhausted = reason === 'attempts' || reason === 'deadline';
-    if (isExhausted && typeof error === 'object' && error !== null) exhaustedErrors.set(error, attempts);
+    if (isExhausted) noteGiveUp(exhaustedErrors, error, attempts);
     if (error instanceof FailedResponse) error.retryStopReason = reason;
     else if (reason === 'budget' && !this.#onlyFailsOver) call.fail(createBudgetError(error));
   }
@@ -351,11 +376,15 @@ function createState(deadline: number): RetryState {
   return { failures: 0, previousDelayMs: 0, deadline, firstSerial: 0 };
 }
 
+function noteGiveUp(errors: WeakMap<object, AttemptRange>, error: unknown, attempts: AttemptRange): void {
+  if (typeof error === 'object' && error !== null) errors.set(error, attempts);
+}
+
 /**
  * Whether an inner retry policy gave up on this error during the given attempt. The serial numbers matter because the
  * work may throw the same error object in a later call, and that call must still be retried.
  */
-function didInnerPolicyGiveUp(serial: number, error: unknown): boolean {
-  const attempts = typeof error === 'object' && error !== null ? exhaustedErrors.get(error) : undefined;
+function didInnerPolicyGiveUp(errors: WeakMap<object, AttemptRange>, serial: number, error: unknown): boolean {
+  const attempts = typeof error === 'object' && error !== null ? errors.get(error) : undefined;
   return attempts !== undefined && (attempts.first > serial || attempts.last === serial);
 }
