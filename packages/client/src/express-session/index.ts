@@ -104,24 +104,31 @@ export class RegisterStore extends expressSession.Store {
     return this.#run('get', id, callback, async (call) => {
       const { save, endsAtMs } = await call.load(id, true);
       if (save === null || endsAtMs <= Date.now() || this.#pendingLogouts.has(id)) return null;
+      const { version, finalMs } = save;
+      const json = JSON.stringify(save.data);
+      this.#origins.set(save.data, { id, version, finalMs, endsAtMs, ownJson: json, storedJson: json });
       // A touch does not rewrite the cookie, and a later save takes its deadline from it.
       const { cookie } = save.data as { cookie?: { expires?: unknown } };
       if (typeof cookie?.expires === 'string' && endsAtMs > save.endsAtMs)
         cookie.expires = new Date(endsAtMs).toISOString();
-      this.#origins.set(save.data, { version: save.version, finalMs: save.finalMs, endsAtMs });
       return save.data as SessionData;
     });
   }
 
-  /** Stores nothing if the session was destroyed, or has reached `maxLifetime`. A new use of such an ID is reported. */
+  /**
+   * Saves only the changes if `session` was loaded from this store. Stores nothing if the session was destroyed, or has
+   * reached `maxLifetime`. A new use of such an ID is reported.
+   */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
     // The caller may change the session as soon as this method has returned.
     const snapshot = (async (): Promise<object> => JSON.parse(JSON.stringify(session)))();
     snapshot.catch(() => undefined);
     const result = this.#run('set', id, undefined, async (call) => {
       const data = await snapshot;
-      const origin = this.#origins.get(session);
-      const saved = this.#pendingLogouts.has(id) ? null : await call.save(id, data, this.#getTtlMs(session), origin);
+      const origin = this.#findOrigin(id, session);
+      const getTtlMs = (merged: object): number =>
+        this.#getTtlMs(merged === data ? session : this.#presentLike(session, id, merged));
+      const saved = this.#pendingLogouts.has(id) ? null : await call.save(id, data, getTtlMs, origin);
       if (saved === null && origin === undefined) reportReuse(session);
       // A plain object may be a template for many IDs.
       else if (saved !== null && (origin !== undefined || 'save' in session)) this.#origins.set(session, saved);
@@ -134,7 +141,7 @@ export class RegisterStore extends expressSession.Store {
   override touch(id: string, session: SessionData, callback?: Callback): Promise<void> {
     return this.#run('touch', id, callback, async (call) => {
       if (this.#options.disableTouch !== true)
-        await call.touch(id, this.#getTtlMs(session), this.#origins.get(session));
+        await call.touch(id, this.#getTtlMs(session), this.#findOrigin(id, session));
     });
   }
 
@@ -185,6 +192,21 @@ export class RegisterStore extends expressSession.Store {
   /** @internal For `saveFirst`. */
   findPendingWrite(id: string): Promise<unknown> | undefined {
     return this.#pendingWrites.get(id);
+  }
+
+  /** A session that is saved under another ID is a copy, and has no origin there. */
+  #findOrigin(id: string, session: object): Origin | undefined {
+    const origin = this.#origins.get(session);
+    return origin?.id === id ? origin : undefined;
+  }
+
+  /** Gives merged data the form of the request's session, because the option `ttl` may read its `id` or `cookie.maxAge`. */
+  #presentLike(session: SessionData, id: string, merged: object): SessionData {
+    if (!('save' in session)) return merged as SessionData;
+    const request = { sessionID: id, sessionStore: this } as unknown as Parameters<Store['createSession']>[0];
+    const result = super.createSession(request, { ...merged } as SessionData);
+    this.#loadedExpiries.set(result, this.#loadedExpiries.get(session) ?? Number.NaN);
+    return result;
   }
 
   async #createCall(): Promise<SessionCall> {

@@ -3,6 +3,7 @@ import type { RegisterResult, RegisterSession, Registers } from '../store/regist
 import type { Duration } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { groupSessions, type Save, StoredSession, sessionPrefix, type Touch } from './layout.ts';
+import { mergeSession } from './merge.ts';
 
 /** A save is kept for this many times its `ttl`, so that only an occasional touch has to copy it. */
 const RETENTION_FACTOR = 2;
@@ -17,8 +18,15 @@ const WRITE_OPTIONS = { level: 'eventual', copies: 'majority', degradeTo: 'event
 
 export type SessionOperation = 'get' | 'set' | 'touch' | 'destroy' | 'all' | 'ids' | 'length' | 'clear';
 
-/** What a request knew when it read its session. */
-export type Origin = Pick<Save, 'version' | 'finalMs'> & { readonly endsAtMs: number };
+/** What a request knew when it last read or saved its session. */
+export interface Origin extends Pick<Save, 'version' | 'finalMs'> {
+  readonly id: string;
+  readonly endsAtMs: number;
+  /** The session as the request had it. What differs from this at the next save is the request's change. */
+  readonly ownJson: string;
+  /** The session as it was stored. After a save, it may have changes of others, which the request does not see. */
+  readonly storedJson: string;
+}
 
 export interface SessionSettings {
   readonly prefix: string;
@@ -64,18 +72,35 @@ export class SessionCall {
       if (stored.endsAtMs > Date.now()) yield stored;
   }
 
-  /** Returns null, and writes nothing, if the session was destroyed or has reached its final deadline. */
-  async save(id: string, data: object, ttlMs: number, origin: Origin | undefined): Promise<Origin | null> {
+  /**
+   * Saves what has changed since `origin`, or all of `own` without one. Returns null, and writes nothing, if the session
+   * was destroyed or has reached its final deadline.
+   */
+  async save(
+    id: string,
+    own: object,
+    getTtlMs: (data: object) => number,
+    origin: Origin | undefined,
+  ): Promise<Origin | null> {
     const { save: previous, isRevoked, keptUntilMs: othersKeptUntilMs, lastVersion } = await this.load(id);
     const nowMs = Date.now();
     const finalMs = Math.min(previous?.finalMs ?? nowMs + this.#settings.maxLifetimeMs, origin?.finalMs ?? Infinity);
     if (isRevoked || finalMs <= nowMs) return null;
+    const data = origin === undefined ? own : applyChanges(own, origin, previous);
+    const ttlMs = getTtlMs(data);
     // The save must outlive the older ones, also a copy that a concurrent touch is writing.
     const keptUntilMs = Math.max(othersKeptUntilMs, retainUntilMs(Math.max(ttlMs, previous?.ttlMs ?? 0), nowMs));
     const version = Math.max(nowMs, lastVersion + 1);
     const save: Save = { version, ttlMs, endsAtMs: nowMs + ttlMs, finalMs, keptUntilMs, data };
     await this.#write(id, 'saved', save, keptUntilMs - nowMs);
-    return { version, finalMs, endsAtMs: save.endsAtMs };
+    return {
+      id,
+      version,
+      finalMs,
+      endsAtMs: save.endsAtMs,
+      ownJson: JSON.stringify(own),
+      storedJson: JSON.stringify(data),
+    };
   }
 
   async touch(id: string, requestedTtlMs: number, origin: Origin | undefined): Promise<void> {
@@ -87,7 +112,8 @@ export class SessionCall {
     const nowMs = Date.now();
     if (save === null || endsAtMs <= nowMs) return;
     // A request that has missed a save has an old cookie.
-    const ttlMs = (origin?.version ?? save.version) === save.version ? requestedTtlMs + slackMs : save.ttlMs;
+    const isCurrent = origin === undefined || (origin.version === save.version && origin.ownJson === origin.storedJson);
+    const ttlMs = isCurrent ? requestedTtlMs + slackMs : save.ttlMs;
     let { keptUntilMs } = save;
     if (keptUntilMs < nowMs + MIN_RETENTION_FACTOR * ttlMs) {
       keptUntilMs = retainUntilMs(ttlMs, nowMs);
@@ -138,6 +164,12 @@ export class SessionCall {
     this.hasLostMajority ||= result.isDegraded && !this.isDegraded;
     this.#note(result);
   }
+}
+
+function applyChanges(own: object, origin: Origin, latest: Save | null): object {
+  // Without a majority, the member may lack the save that the request knows.
+  const stored = latest !== null && latest.version >= origin.version ? latest.data : JSON.parse(origin.storedJson);
+  return mergeSession(JSON.parse(origin.ownJson), own as Record<string, unknown>, stored);
 }
 
 function retainUntilMs(ttlMs: number, nowMs: number): number {

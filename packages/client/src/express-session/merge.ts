@@ -1,0 +1,76 @@
+/** A three-way merge of sessions as JSON, so that a request undoes no change of a parallel one. */
+import { isDeepStrictEqual } from 'node:util';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** express-session recomputes `originalMaxAge` from two readings of the clock, so it drifts without being changed. */
+const MAX_AGE_DRIFT_MS = 1_000;
+
+/**
+ * Applies a request's changes to the stored session.
+ *
+ * @param base The session as the request has loaded it, or as the request had it at its last save.
+ * @param own The session as the request has it now. It is returned itself if nobody else has changed anything.
+ * @param stored The latest save.
+ */
+export function mergeSession(base: Fields, own: Fields, stored: Fields): Fields {
+  if (isDeepStrictEqual(base, stored)) return own;
+  const merged = mergeFields(base, own, stored);
+  const { cookie } = merged;
+  if (!isRecord(cookie)) return merged;
+  // Each request renews `expires`, so only `originalMaxAge` shows who has changed the lifetime.
+  const isChangedByOthers = hasSameMaxAge(base, own) && !hasSameMaxAge(base, stored);
+  const lifetime = isChangedByOthers ? renewLifetime(getLifetime(stored)) : getLifetime(own);
+  return { ...merged, cookie: { ...cookie, ...lifetime } };
+}
+
+function mergeFields(base: Fields, own: Fields, stored: Fields): Fields {
+  const names = new Set([...Object.keys(stored), ...Object.keys(own)]);
+  const entries = [...names].map((name) => [
+    name,
+    mergeValue(getField(base, name), getField(own, name), getField(stored, name)),
+  ]);
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+}
+
+/** Undefined stands for an absent field. */
+function mergeValue(base: unknown, own: unknown, stored: unknown): unknown {
+  if (isDeepStrictEqual(base, own)) return stored;
+  if (!isRecord(own)) return own;
+  if (isRecord(stored)) return mergeFields(isRecord(base) ? base : {}, own, stored);
+  // A change within an object does not bring it back: `user.lastSeen` must not undo `delete session.user`.
+  return isRecord(base) ? stored : own;
+}
+
+interface Lifetime {
+  readonly originalMaxAge: unknown;
+  readonly expires: unknown;
+}
+
+function getLifetime({ cookie }: Fields): Lifetime {
+  const { originalMaxAge, expires } = isRecord(cookie) ? cookie : ({} as Fields);
+  return { originalMaxAge, expires };
+}
+
+function renewLifetime(lifetime: Lifetime): Lifetime {
+  const { originalMaxAge } = lifetime;
+  if (typeof originalMaxAge !== 'number') return lifetime;
+  return { originalMaxAge, expires: new Date(Date.now() + originalMaxAge).toISOString() };
+}
+
+function hasSameMaxAge(first: Fields, second: Fields): boolean {
+  const firstMs = getLifetime(first).originalMaxAge;
+  const secondMs = getLifetime(second).originalMaxAge;
+  if (typeof firstMs !== 'number' || typeof secondMs !== 'number')
+    return typeof firstMs !== 'number' && typeof secondMs !== 'number';
+  return Math.abs(firstMs - secondMs) < MAX_AGE_DRIFT_MS;
+}
+
+/** A field may be named `constructor` or `__proto__`. */
+function getField(fields: Fields, name: string): unknown {
+  return Object.hasOwn(fields, name) ? fields[name] : undefined;
+}
+
+function isRecord(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
