@@ -29,6 +29,7 @@ async function call(method, ...args) {
   let isSure = true;
   const store = new RegisterStore(pick(clients).registers, { onDegraded: () => (isSure = false) });
   const value = await store[method](...args).catch((error) => {
+    if (error.code === 'Misused' && sessions[args[0].slice(1)].maybe.includes(null)) return;
     if (!['NoAnswer', 'Timeout', 'NoMajority', 'ClockDrift', 'NotUpgraded'].includes(error.code)) throw error;
     isSure = false;
   });

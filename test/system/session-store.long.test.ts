@@ -72,13 +72,14 @@ test('every session ends after maxLifetime, even for a request that read it long
   const store = new RegisterStore(registers, { maxLifetime: '20m' });
   await store.set('a', create('ann'));
   const slow = store.createSession({ sessionID: 'a' }, await store.get('a'));
-  const seen = [];
-  for (let i = 0; i < 4; i++) {
+  for (let i = 0; i < 3; i++) {
     pass(6);
     await store.set('a', create('ann'));
-    seen.push((await store.get('a')) !== null);
+    expect(await store.get('a')).not.toBeNull();
   }
-  expect(seen).toEqual([true, true, true, false]);
+  pass(6);
+  await expect(store.set('a', create('ann'))).rejects.toMatchObject({ code: 'Misused' });
+  expect(await store.get('a')).toBeNull();
   pass(100);
   await store.set('a', slow);
   expect(await store.get('a')).toBeNull();
@@ -111,7 +112,8 @@ test('all, length and clear see only the live sessions of their own store, whate
   expect((await store.all()).map(({ id, user }) => [id, user]).sort()).toEqual(ids.map((id) => [id, id]).sort());
   expect([await store.length(), (await store.ids()).sort()]).toEqual([ids.length, ids.toSorted()]);
   await store.clear();
-  for (const id of ['a', 'brief', 'gone']) await store.set(id, create('again'));
+  for (const id of ['a', 'brief', 'gone'])
+    await expect(store.set(id, create('again'))).rejects.toMatchObject({ code: 'Misused' });
   expect([await store.length(), await other.length()]).toEqual([0, 1]);
 });
 
@@ -200,7 +202,7 @@ test.each([
   await createStore().set('a', create('ann'));
   expect((await createStore().get('a')).user).toBe('ann');
   await createStore().destroy('a');
-  await new RegisterStore(registers).set('a', create('again'));
+  await expect(new RegisterStore(registers).set('a', create('again'))).rejects.toMatchObject({ code: 'Misused' });
   expect([await createStore().get('a'), onDegraded.mock.calls]).toEqual([null, []]);
 });
 
@@ -374,10 +376,15 @@ test('most touches write nothing, and a session still lasts as long as its cooki
   expect(await store.length()).toBe(0);
 });
 
-test('a new use of a destroyed ID fails', async () => {
+test('a new use of a destroyed ID fails, but the save of a session that was loaded is silent', async () => {
   const store = new RegisterStore(registers);
+  await store.set('a', create('ann'));
+  const loaded = await store.get('a');
   await store.destroy('a');
-  await expect(store.set('a', { cookie: { expires: Date.now() + MINUTE } })).rejects.toMatchObject({ code: 'Misused' });
+  await store.set('a', loaded);
+  for (const cookie of [{ expires: Date.now() + MINUTE }, { originalMaxAge: MINUTE }])
+    await expect(store.set('a', { cookie })).rejects.toMatchObject({ code: 'Misused' });
+  expect(await store.get('a')).toBeNull();
 });
 
 test.each([

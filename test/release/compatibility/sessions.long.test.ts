@@ -15,8 +15,7 @@ async function expectSessions({ clientUrl }: Member, { live, loggedOut }: Expect
   expect([live, loggedOut]).not.toContainEqual({});
   for (const [id, data] of Object.entries(live)) expect(await sessions.get(id), id).toEqual(data);
   for (const [id, data] of Object.entries(loggedOut)) {
-    // A request that began before the logout saves the session again.
-    await sessions.set(id, data);
+    await expect(sessions.set(id, data), id).rejects.toMatchObject({ code: 'Misused' });
     expect(await sessions.get(id), id).toBeNull();
   }
   expect(await sessions.length()).toBe(Object.keys(live).length);

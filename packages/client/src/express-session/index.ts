@@ -117,7 +117,7 @@ export class RegisterStore extends expressSession.Store {
 
   /**
    * Saves only the changes if `session` was loaded from this store. Stores nothing if the session was destroyed, or has
-   * reached `maxLifetime`. A new use of such an ID is reported.
+   * reached `maxLifetime`. That is an error, unless `session` was loaded, as by a slow request.
    */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
     // The caller may change the session as soon as this method has returned.
@@ -129,9 +129,12 @@ export class RegisterStore extends expressSession.Store {
       const getTtlMs = (merged: object): number =>
         this.#getTtlMs(merged === data ? session : this.#presentLike(session, id, merged));
       const saved = this.#pendingLogouts.has(id) ? null : await call.save(id, data, getTtlMs, origin);
-      if (saved === null && origin === undefined) reportReuse(session);
+      if (saved === null && origin === undefined)
+        throw misuseError(
+          'Nothing was stored, because this ID was destroyed or has reached maxLifetime, which is final. Use a new ID, or keep entries with fixed keys in another store.',
+        );
       // A plain object may be a template for many IDs.
-      else if (saved !== null && (origin !== undefined || 'save' in session)) this.#origins.set(session, saved);
+      if (saved !== null && (origin !== undefined || 'save' in session)) this.#origins.set(session, saved);
     });
     if (Object(session) === session) noteSave(session, result);
     // The callback may end the response, so `saveFirst` must learn of the result before it.
@@ -276,14 +279,6 @@ function withCallback<Value>(result: Promise<Value>, callback: Callback<Value> |
     (error: unknown) => callback?.(error),
   );
   return result;
-}
-
-/** A session of express-session may come from a slow request, whose save must not fail. Anything else is a new use. */
-function reportReuse({ cookie }: SessionData): void {
-  const message =
-    'Nothing was stored, because this ID was destroyed or has reached maxLifetime, which is final. Use a new ID, or keep entries with fixed keys in another store.';
-  if (cookie?.originalMaxAge === undefined) throw misuseError(message);
-  process.emitWarning(message, { code: 'SessionIdReused' });
 }
 
 function secondsToMs(seconds: unknown, name: string, minSeconds = 0.001): number {
