@@ -1,4 +1,5 @@
 /** When work that is not idempotent runs a second time. */
+import { channel } from 'node:diagnostics_channel';
 import { describe, expect, test } from 'vitest';
 import { ResilienceError, type RetryOptions, retry, service } from '../index.ts';
 import {
@@ -107,6 +108,14 @@ test("a program's own delay does not make a 503 a proof", async () => {
 
 test('a service repeats the work after a 401 that its policy selects', async () => {
   expect(await countRuns(inServiceWith({ on: ({ ok }) => !ok }), throwing(httpError(401)))).toBe(4);
+});
+
+test('a 401 is no proof if it may come from the target of a redirected POST', async () => {
+  const work = () => {
+    channel('undici:request:headers').publish({ request: { method: 'POST' }, response: { statusCode: 303 } });
+    throw httpError(401);
+  };
+  expect(await countRuns(inServiceWith({ on: ({ ok }) => !ok }), work)).toBe(1);
 });
 
 test('a service polls, unless the work is declared not idempotent', async () => {
