@@ -16,6 +16,8 @@ export interface MachineBinding<Result, Query, Answer, Machine extends HostedMac
   readonly timekeeper?: Timekeeper<Result, Query, Answer>;
   /** Returns the revision that `applied` events report. */
   readonly revision: () => number;
+  /** Whether the machine has a snapshot that only peers can read which announce `readsBuiltInTags`. */
+  readonly usesBuiltInTags?: () => boolean;
   /** Disk usage of the machine's files. */
   readonly usage?: () => StorageUsage;
   /** Releases the machine's resources. */

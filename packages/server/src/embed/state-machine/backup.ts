@@ -32,7 +32,7 @@ import {
   withDisk,
 } from '../../storage/restore/first-log.ts';
 import { SessionRecords } from '../sessions/session-records.ts';
-import { jsonCodec } from './codec/codec.ts';
+import { resultCodec } from './codec/result-codec.ts';
 import { DiskSnapshotReceiver } from './disk/disk-copy.ts';
 import { Execution, type ExecutionRecord } from './execution.ts';
 import type { DiskStateMachine } from './state-machine.ts';
@@ -279,7 +279,7 @@ export function encodeInitialRecord({ index, term }: SnapshotId, version?: numbe
 function newExecution(appliedIndex: number, version?: number): Execution<unknown> {
   const execution = new Execution<unknown>({
     run: () => null,
-    resultCodec: jsonCodec(),
+    resultCodec: resultCodec(undefined),
     version: Number.MAX_SAFE_INTEGER,
   });
   const emptyRecord = {

@@ -8,31 +8,36 @@ import { equalBytes, PolderError, text } from '@polder/core';
 import { requireFinished, requireSync } from './callbacks.ts';
 import { concatBytes, encodeAll, type StateCodec } from './codec/codec.ts';
 import { isExtendedFormat } from './codec/exact-decoding.ts';
-import { CANONICAL_MODES, type EncodingOptions } from './codec/exact-encoding.ts';
+import { CANONICAL_MODES } from './codec/exact-encoding.ts';
+import type { ResultCodec } from './codec/result-codec.ts';
 import { EXTENDED_HEADER } from './codec/tokens.ts';
 import type { ApplyContext, ReplicatedStateMachine, ValueCodec } from './state-machine.ts';
 
 export interface MachineCodecs<Command, Result, State> {
   readonly command: ValueCodec<Command>;
-  readonly result: ValueCodec<Result>;
+  readonly result: ResultCodec<Result>;
   readonly state: StateCodec<State>;
 }
 
-/** Applies a command to both `machine` and a copy, and returns the result. Throws `NotDeterministic`. */
+/** Applies a command to both `machine` and a copy of its `snapshot`, and returns the result. Throws `NotDeterministic`. */
 export function applyTwice<Command, Result, State, View>(
   machine: ReplicatedStateMachine<Command, Result, State, View>,
+  snapshot: Uint8Array,
   create: () => ReplicatedStateMachine<Command, Result, State, View>,
   codecs: MachineCodecs<Command, Result, State>,
   encodedCommand: Uint8Array,
   context: ApplyContext,
 ): Result {
   const shadow = create();
-  const encodeState = (each: typeof machine, options: EncodingOptions = { modes: CANONICAL_MODES }): Uint8Array =>
-    concatBytes(encodeAll(codecs.state.startEncoding(requireSync('snapshot', each.snapshot(context)), options)));
+  const encodeState = (each: typeof machine): Uint8Array =>
+    concatBytes(
+      encodeAll(
+        codecs.state.startEncoding(requireSync('snapshot', each.snapshot(context)), { modes: CANONICAL_MODES }),
+      ),
+    );
   const stateBefore = encodeState(machine);
   const decoder = codecs.state.startDecoding();
-  // The canonical bytes do not preserve shared references, but a real snapshot does.
-  decoder.write(isExtendedFormat(stateBefore) ? encodeState(machine, {}) : stateBefore);
+  decoder.write(snapshot);
   requireFinished('restore', shadow.restore(decoder.end()));
   assertSameBytes('the restored snapshot differs', stateBefore, encodeState(shadow), context);
   const result = withoutClockOrRandom(() => machine.apply(codecs.command.decode(encodedCommand), context), context);

@@ -19,8 +19,9 @@ import { classifyError } from '../../base/system-errors.ts';
 import { decodeEnvelope, type Envelope } from '../sessions/envelope.ts';
 import { type DedupVerdict, isSameProcess, type Origin, SessionRecords } from '../sessions/session-records.ts';
 import { requireSync } from './callbacks.ts';
-import { concatBytes, isJsonSafePrimitive, type Primitive } from './codec/codec.ts';
-import type { ApplyContext, ValueCodec } from './state-machine.ts';
+import { concatBytes } from './codec/codec.ts';
+import type { Primitive, ResultCodec } from './codec/result-codec.ts';
+import type { ApplyContext } from './state-machine.ts';
 
 const RECORD_FORMAT = 1;
 /**
@@ -31,6 +32,7 @@ const LEGACY_VERSION = -1;
 /** Errors that are rethrown unchanged, instead of as `ApplyFailed`. */
 const PASS_THROUGH_ERRORS = [
   'NotDeterministic',
+  'SnapshotFailed',
   'DiskFull',
   'DiskError',
   'OutOfResources',
@@ -60,7 +62,7 @@ export interface ExecutionOptions<Result> {
   /** Executes a command. */
   readonly run: (command: Uint8Array, context: ApplyContext) => Result;
   /** The codec for results. */
-  readonly resultCodec: ValueCodec<Result>;
+  readonly resultCodec: ResultCodec<Result>;
   /** The newest version of the state machine that this program supports. Default: 0. */
   readonly version?: number | undefined;
   /** Indexes of entries whose commands are skipped. The list must be the same at every member. */
@@ -184,12 +186,11 @@ export class Execution<Result> {
   }
 
   readonly #toOutcome = (result: Result): ApplyOutcome =>
-    isJsonSafePrimitive(this.#options.resultCodec, result)
+    this.#options.resultCodec.isConstant(result)
       ? { type: 'constant', result }
-      : { type: 'result', result: this.#encodeResult(result) };
+      : { type: 'result', result: this.#options.resultCodec.encodeForCaller(result) };
 
-  /** Encodes a result and copies the bytes, because the codec may return its input. */
-  readonly #encodeResult = (result: Result): Uint8Array => new Uint8Array(this.#options.resultCodec.encode(result));
+  readonly #encodeResult = (result: Result): Uint8Array => this.#options.resultCodec.encode(result);
 
   encodeRecord(): Uint8Array[] {
     const writer = new ByteWriter();

@@ -2,6 +2,7 @@ import { ByteReader, ByteWriter, encodeVersionUpgrade } from '@polder/core';
 import { expect, it } from 'vitest';
 import { type Envelope, encodeEnvelope } from '../sessions/envelope.ts';
 import { jsonCodec, stateCodec } from './codec/codec.ts';
+import { resultCodec } from './codec/result-codec.ts';
 import type { ApplyOutcome } from './execution.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
 
@@ -43,7 +44,11 @@ function createCounter() {
     };
     return { apply: (amount: number) => (total += amount), snapshot: () => total, restore, view: () => total };
   };
-  const codecs = { command: jsonCodec<number>(), result: jsonCodec<number>(), state: stateCodec<number>(undefined) };
+  const codecs = {
+    command: jsonCodec<number>(),
+    result: resultCodec<number>(undefined),
+    state: stateCodec<number>(undefined),
+  };
   return new ReplicatedMachine({ create, codecs, verifyDeterminism: false });
 }
 
@@ -79,7 +84,11 @@ it('the newest session results are cached, up to a limit on their total size', (
     restore: () => undefined,
     view: () => 0,
   });
-  const codecs = { command: jsonCodec<number>(), result: jsonCodec<string>(), state: stateCodec<number>(undefined) };
+  const codecs = {
+    command: jsonCodec<number>(),
+    result: resultCodec<string>(undefined),
+    state: stateCodec<number>(undefined),
+  };
   const harness = new Harness();
   harness.machine = new ReplicatedMachine({ create, codecs, verifyDeterminism: false }) as never;
   const sessions = Array.from({ length: 600 }, () => harness.openSession());

@@ -115,24 +115,22 @@ type JsonPart<T> = T extends string | number | boolean | null
 /** Whether JSON can represent the type without loss. `void` is allowed. */
 type IsJson<T> = [T] extends [undefined] | [void] ? true : [T] extends [JsonPart<T>] ? true : false;
 
-/** `T`, or the part of it that a snapshot preserves without a codec. */
-type PreservedPart<T> = T extends undefined | symbol | ((...args: never[]) => unknown) | { toJSON(): unknown }
-  ? never
-  : T extends string | number | boolean | null | bigint | RegExp | DataView | BigInt64Array | BigUint64Array
-    ? T
-    : T extends ArrayBufferView
-      ? never
-      : T extends ArrayBuffer | Error
-        ? T
-        : T extends ReadonlyMap<infer Key, infer Value>
-          ? ReadonlyMap<PreservedPart<Key>, PreservedPart<Value>>
-          : T extends ReadonlySet<infer Element>
-            ? ReadonlySet<PreservedPart<Element>>
-            : T extends readonly (infer Element)[]
-              ? readonly PreservedPart<Element>[]
-              : T extends object
-                ? { [Key in keyof T]: PreservedPart<Exclude<T[Key], undefined>> | Extract<T[Key], undefined> }
-                : never;
+/** `T`, or the part of it that a snapshot or a result preserves without a codec. */
+type PreservedPart<T> = T extends string | number | boolean | null | bigint | RegExp | Date | ArrayBufferView
+  ? T
+  : T extends undefined | symbol | ((...args: never[]) => unknown) | { toJSON(): unknown }
+    ? never
+    : T extends ArrayBuffer | Error
+      ? T
+      : T extends ReadonlyMap<infer Key, infer Value>
+        ? ReadonlyMap<PreservedPart<Key>, PreservedPart<Value>>
+        : T extends ReadonlySet<infer Element>
+          ? ReadonlySet<PreservedPart<Element>>
+          : T extends readonly (infer Element)[]
+            ? readonly PreservedPart<Element>[]
+            : T extends object
+              ? { [Key in keyof T]: PreservedPart<Exclude<T[Key], undefined>> | Extract<T[Key], undefined> }
+              : never;
 
 /**
  * Requires a codec named `Name` unless JSON can represent `T`. This type avoids `ValueCodec`, so that the compiler
@@ -147,13 +145,13 @@ export type CodecsOption<Command, Result, State> = {
   readonly codecs?: {
     /** Encodes commands for the log. Default: JSON. */
     readonly command?: ValueCodec<Command>;
-    /** Encodes the results of `apply`. Default: JSON. */
+    /** Encodes the results of `apply`. The default preserves the same types as for the state, but only JSON in a session or with PBFT. */
     readonly result?: ValueCodec<Result>;
-    /** Encodes the state for snapshots. The default preserves JSON values, and also types such as `Map` and `Set`. */
+    /** Encodes the state for snapshots. The default preserves JSON values, and also types such as `Map`, `Set` and `Date`. */
     readonly state?: ValueCodec<State>;
   };
 } & RequiredCodec<'command', Command> &
-  RequiredCodec<'result', Result> &
+  ([Result] extends [PreservedPart<Result>] ? unknown : RequiredCodec<'result', Result>) &
   ([State] extends [PreservedPart<State>] ? unknown : RequiredCodec<'state', State>);
 
 /** Rejects asynchronous functions at compile time, because the state may change during an `await`. */

@@ -1,7 +1,8 @@
 import fc from 'fast-check';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { encodeEnvelope } from '../sessions/envelope.ts';
 import { jsonCodec, stateCodec } from './codec/codec.ts';
+import { resultCodec } from './codec/result-codec.ts';
 import { startReplicated } from './replicated.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
 
@@ -20,7 +21,7 @@ function createListMachine() {
   };
   const codecs = {
     command: jsonCodec<string>(),
-    result: jsonCodec<void>(),
+    result: resultCodec<void>(undefined),
     state: stateCodec<{ text: string }[]>(undefined),
   };
   const machine = new ReplicatedMachine({ create, codecs, verifyDeterminism: false });
@@ -80,7 +81,6 @@ describe('the snapshot of a state machine', () => {
   });
 
   it('is copied over several event-loop ticks, with no command executed in between', async () => {
-    using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
     let [tick, applied, isFinished] = [0, 0, false];
     const countTicks = (): void => {
       tick++;
@@ -88,21 +88,22 @@ describe('the snapshot of a state machine', () => {
     };
     countTicks();
     const copySamples: { readonly tick: number; readonly applied: number }[] = [];
-    const element = {
-      toJSON: () => {
-        copySamples.push({ tick, applied });
-        return 'a'.repeat(60_000);
+    // A proxy observes the copy, and still counts as a plain object.
+    const observer = {
+      get: (target: object, name: string) => {
+        if (name === 'text') copySamples.push({ tick, applied });
+        return Reflect.get(target, name);
       },
     };
+    const createElement = () => new Proxy({ text: 'a'.repeat(60_000) }, observer);
     const stateMachine = () => ({
       apply: (amount: number) => (applied += amount),
-      snapshot: () => Array.from({ length: 400 }, () => element) as unknown as string[],
+      snapshot: () => Array.from({ length: 400 }, createElement) as { text: string }[],
       restore: () => undefined,
       view: () => applied,
     });
     const member = await startReplicated({ stateMachine }, { sizes: { snapshotEntries: 30 } });
-    // Discard the trial snapshot's samples. A snapshot visits each element twice: to choose the format, and to copy.
-    copySamples.length = 0;
+    // A snapshot visits each element twice: to choose the format, and to copy.
     // Keep further commands pending at all times.
     const keepProposing = async (): Promise<void> => {
       while (copySamples.length < 800) await member.propose(1);
@@ -110,7 +111,6 @@ describe('the snapshot of a state machine', () => {
     await Promise.all(Array.from({ length: 8 }, keepProposing));
     isFinished = true;
     await member.close();
-    expect(JSON.stringify(warn.mock.calls)).toContain('StateTypeChanged');
     const firstSnapshotSamples = copySamples.slice(0, 800);
     expect(new Set(firstSnapshotSamples.map((each) => each.tick)).size).toBeGreaterThan(4);
     expect(new Set(firstSnapshotSamples.map((each) => each.applied)).size).toBe(1);

@@ -25,7 +25,7 @@ import { syncDirectory } from './sync-directory.ts';
 
 type IdentityUpdate = Pick<
   Identity,
-  'number' | 'recovered' | 'lostSegment' | 'unusable' | 'successor' | 'extendedSnapshotPeers'
+  'number' | 'recovered' | 'lostSegment' | 'unusable' | 'successor' | 'builtInTagPeers'
 >;
 
 const MAX_OPEN_FILES = 64;

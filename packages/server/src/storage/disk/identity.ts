@@ -58,8 +58,8 @@ export interface Identity {
    * look like a complete log.
    */
   readonly lostSegment?: string | undefined;
-  /** The peers that have announced that they read snapshots of a user's state in the extended format. */
-  readonly extendedSnapshotPeers?: readonly number[];
+  /** The peers that have announced that they read dates, buffers and similar values in snapshots. */
+  readonly builtInTagPeers?: readonly number[];
   readonly formatVersion: number;
 }
 

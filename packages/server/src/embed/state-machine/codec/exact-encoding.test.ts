@@ -3,7 +3,7 @@ import { text, utf8 } from '@polder/core';
 import { expect, test } from 'vitest';
 import { concatBytes, encodeAll, jsonCodec, stateCodec } from './codec.ts';
 import { ExactDecoding } from './exact-decoding.ts';
-import { type EncodingOptions, ExactEncoding } from './exact-encoding.ts';
+import { CANONICAL_MODES, type EncodingOptions, ExactEncoding } from './exact-encoding.ts';
 
 const encode = (value: unknown, options?: EncodingOptions) => concatBytes(encodeAll(new ExactEncoding(value, options)));
 
@@ -35,6 +35,7 @@ function generateValue(seed: number): unknown {
       () => pick(PRIMITIVES),
       () => pick(objects),
       () => pick([/a\/\n/giu, Uint8Array.of(1, 255).buffer, new DataView(new ArrayBuffer(3)), BigInt64Array.of(-1n)]),
+      () => pick([new Date(pick([0, 1e12 + 1])), Int16Array.of(-1, 2), Float32Array.of(0.5), new Uint8Array(0)]),
       () => new RangeError(pick(STRINGS), { cause: pick(PRIMITIVES) }),
       () => Object.fromEntries([0, 1, 2].map(() => [pick(STRINGS), next()])),
       () => fill<unknown[]>([], (array) => (pick([0, 1, 2]) === 0 ? array.length++ : array.push(next()))),
@@ -56,36 +57,68 @@ test('a round trip equals structuredClone', () => {
   }
 });
 
-test.each<[string, unknown]>([
+function listChanges(value: unknown): string[][] {
+  const encoding = new ExactEncoding(value);
+  encodeAll(encoding);
+  return [...encoding.changes];
+}
+
+const BUILT_INS: [string, unknown][] = [
   ['an instance of Date', new Date(0)],
   ['an instance of Buffer', Buffer.of(1)],
   ['an instance of Float64Array', Float64Array.of(1, Number.NaN)],
+  ['undefined', undefined],
+  ['an object without a prototype', Object.assign(Object.create(null), { constructor: 1 })],
+];
+
+const LOSSY_VALUES: [string, unknown][] = [
   [
     'an instance of Point',
     new (class Point {
       x = 1;
     })(),
   ],
+  ['an instance of Deadline', new (class Deadline extends Date {})(0)],
   ['an object with a toJSON method', Object.assign(new Map(), { toJSON: () => 1 })],
-  ['undefined', undefined],
-  ['an object without a prototype', Object.create(null)],
   ['an array with named properties', Object.assign([1], { total: 1 })],
   ['an object with symbol keys or non-enumerable properties', { [Symbol('id')]: 1 }],
   ['an object with a getter or setter', Object.defineProperty({}, 'total', { enumerable: true, get: () => 1 })],
-  ['-0', -0],
   ['a function', () => 1],
-])('%s keeps its JSON form in both formats, and is reported once', (description, value) => {
-  const changes: string[][] = [];
-  const options = { onChange: (...change: string[]) => changes.push(change) };
-  const state = { list: [value] };
-  expect(text(encode(state, options))).toBe(JSON.stringify(state));
-  expect(decode(encode(new Map([[1, state]]), options))).toStrictEqual(
-    new Map([[1, JSON.parse(JSON.stringify(state))]]),
-  );
-  expect(changes).toEqual([
-    [description, '.list[0]'],
-    [description, '.values()[0].list[0]'],
-  ]);
+];
+
+test.each([...BUILT_INS, ...LOSSY_VALUES])(
+  '%s is reported, and has its JSON form in the bytes that members compare',
+  (description, value) => {
+    const state = { list: [value] };
+    const options = { modes: CANONICAL_MODES };
+    expect(text(encode(state, options))).toBe(JSON.stringify(state));
+    expect(decode(encode(new Map([[1, state]]), options))).toStrictEqual(
+      new Map([[1, JSON.parse(JSON.stringify(state))]]),
+    );
+    expect(listChanges(state)).toEqual([[description, '.list[0]']]);
+    expect(listChanges(new Map([[1, state]]))).toEqual([[description, '.values()[0].list[0]']]);
+  },
+);
+
+test.each(BUILT_INS)('%s is preserved, also after many plain siblings', (_, value) => {
+  const state = [...Array.from({ length: 20_000 }, () => ({})), { list: [value] }];
+  deepStrictEqual(decode(encode(state)), state);
+});
+
+test.each([
+  [2, 0],
+  [20_000, 0],
+  [20_000, 19_999],
+])('of %i plain objects, number %i stays shared', (length, index) => {
+  const orders = Array.from({ length }, () => ({ items: [] }));
+  const decoded = decode(encode([...orders, { last: orders[index] }])) as { last?: unknown }[];
+  expect(decoded.at(-1)?.last).toBe(decoded[index]);
+});
+
+test('a plain state stays JSON, however deep its objects are, and even with undefined fields and frozen constants', () => {
+  const constant = Object.freeze({ kind: 'a' });
+  const state = Array.from({ length: 20_000 }, () => ({ a: {}, constant, b: undefined, c: [[[[[[[-0]]]]]]] }));
+  expect(text(encode(state))).toBe(JSON.stringify(state));
 });
 
 const buffer = new ArrayBuffer(32);
@@ -99,18 +132,16 @@ test.each<[string, unknown[], string[]]>([
   ['pooled Buffers', [Buffer.from('a'), Buffer.from('b'), Buffer.from('c')], []],
   ['two references to one view', new Array(2).fill(view(0, 8)), []],
 ])('shared bytes are reported only if a snapshot separates them: %s', (_, state, expectedPaths) => {
-  const paths: string[] = [];
-  encode(state, { onChange: (change, path) => change === 'a second view of the same bytes' && paths.push(path) });
+  const paths = listChanges(state).flatMap(([kind, path]) =>
+    kind === 'a second view of the same bytes' ? [path] : [],
+  );
   expect(paths).toEqual(expectedPaths);
 });
 
-test('an undefined field is preserved in the extended format, and reported in JSON', () => {
-  const changes: string[][] = [];
-  const options = { onChange: (...change: string[]) => changes.push(change) };
+test('an undefined field is preserved in the extended format, and left out of JSON', () => {
   const seats = { A1: undefined };
-  deepStrictEqual(decode(encode(new Set([seats]), options)), new Set([seats]));
-  expect(text(encode(seats, options))).toBe('{}');
-  expect(changes).toEqual([['undefined', '.A1']]);
+  deepStrictEqual(decode(encode(new Set([seats]))), new Set([seats]));
+  expect(text(encode(seats))).toBe('{}');
 });
 
 test('stored states of both formats are decoded, and a truncated one is rejected', () => {

@@ -14,10 +14,39 @@ export const EXTENDED_HEADER = utf8('Upgrade Polder\n');
 export const NEWLINE = 0x0a;
 
 export const ERROR_CLASSES = { EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError, Error };
-/** The views that JSON destroys. The other typed arrays keep their JSON form. */
+/** The views that JSON destroys. */
 export const VIEW_CLASSES = { DataView, BigInt64Array, BigUint64Array };
+/** The views that have a JSON form, which they keep in every mode but `exact`. */
+export const NUMBER_ARRAY_CLASSES = {
+  Int8Array,
+  Uint8Array,
+  Uint8ClampedArray,
+  Int16Array,
+  Uint16Array,
+  Int32Array,
+  Uint32Array,
+  Float32Array,
+  Float64Array,
+};
+
+/** Only the `exact` mode writes these tags, and a member announces in its greeting that it reads them. */
+export type BuiltInTag =
+  /** An object without a prototype. */
+  | readonly ['Dictionary']
+  /** The time is null for an invalid date. */
+  | readonly ['Date', timeMs: number | null]
+  /** The items are consecutive slices in base64. */
+  | readonly ['Buffer' | keyof typeof NUMBER_ARRAY_CLASSES, byteLength: number];
+
+export const BUILT_IN_TYPES: ReadonlySet<string> = new Set([
+  'Dictionary',
+  'Date',
+  'Buffer',
+  ...Object.keys(NUMBER_ARRAY_CLASSES),
+]);
 
 export type OpeningTag =
+  | BuiltInTag
   | readonly ['{' | 'Map' | 'Set']
   /** The elements after an array's first hole are fields. */
   | readonly ['[', length: number]

@@ -1,24 +1,36 @@
 /** Walks a value in small steps, to find what JSON would change and to copy the value into tokens (see tokens.ts). */
 import { types } from 'node:util';
+import {
+  describeChange,
+  describeProperties,
+  formatField,
+  getClassName,
+  isMap,
+  isSet,
+  SECOND_REFERENCE,
+  SECOND_VIEW,
+  UNDEFINED_ELEMENT,
+} from './changes.ts';
+import { isHeapLow } from './json-encoding.ts';
 import { OverlapDetector } from './overlap-detector.ts';
-import { ERROR_CLASSES, type OpeningTag, type Token, VIEW_CLASSES } from './tokens.ts';
+import { BUILT_IN_TYPES, type BuiltInTag, ERROR_CLASSES, type OpeningTag, type Token, VIEW_CLASSES } from './tokens.ts';
 
 /**
  * - `json` produces no tokens, and gives up at the first value that JSON destroys.
  * - `tree` gives equal tokens for equal values: it repeats shared objects and omits stack traces. It gives up at a
  *   cycle, or if the repetitions dwarf the value.
  * - `graph` preserves shared references, cycles and undefined fields, and never gives up.
+ * - `exact` is like `graph`, but also preserves what has a `BuiltInTag`, and undefined elements.
  */
-export type WalkMode = 'json' | 'tree' | 'graph';
+export type WalkMode = 'json' | 'tree' | 'graph' | 'exact';
 
-/** Called for a value that will be decoded as something else. `getPath` is valid only during the call. */
+/** Called for a value that `describeChange` names, even if this mode preserves it. `getPath` is valid only during the call. */
 export type ChangeListener = (description: string, getPath: () => string) => void;
 
 const VALUES_PER_STEP = 2 ** 15;
 const SLICE_BYTES = 3 * 2 ** 14;
-/** In `json` mode, only this many objects are checked for sharing, because tracking costs more than encoding. */
-const MAX_TRACKED_JSON_OBJECTS = 2 ** 14;
-const MAX_INSPECTED_PROPERTIES = 64;
+/** Only this many objects are checked for unusual properties, because that costs more than encoding. */
+const MAX_INSPECTED_OBJECTS = 2 ** 14;
 /** V8 limits a Map to 2^24 entries, and blocks while it rehashes one. */
 const MAX_SHARD_SIZE = 2 ** 22;
 /** In `tree` mode, the allowed number of repeated objects: a base, plus a factor of the distinct ones. */
@@ -49,24 +61,36 @@ interface OpenObject {
 /** The value must not be mutated while `status` is `walking`. */
 export class ValueWalk {
   status: 'walking' | 'done' | 'gaveUp' = 'walking';
+  /** The path of the first value that got a `BuiltInTag`. */
+  builtInPath: string | null = null;
   readonly #mode: WalkMode;
+  readonly #keepsReferences: boolean;
+  readonly #isThorough: boolean;
   readonly #onChange: ChangeListener | undefined;
   readonly #stack: OpenObject[] = [];
   readonly #ordinalShards = [new Map<unknown, number>()];
   readonly #overlaps = new OverlapDetector();
+  /** The objects that the fast path has seen in the current value. */
+  readonly #fastPathObjects: object[] = [];
+  /** False while the heap has no room for more ordinals in `json` mode. Known objects are still recognized. */
+  #assignsOrdinals = true;
   #objectCount = 0;
   #repeatCount = 0;
   #tokens: Token[] = [];
   #budget = 0;
 
-  constructor(root: unknown, mode: WalkMode, onChange?: ChangeListener) {
+  /** A thorough walk also reports shared references, overlapping views and unusual properties. */
+  constructor(root: unknown, mode: WalkMode, onChange?: ChangeListener, isThorough = onChange !== undefined) {
     this.#mode = mode;
+    this.#keepsReferences = mode === 'graph' || mode === 'exact';
+    this.#isThorough = isThorough;
     this.#onChange = onChange;
     this.#visit(root, '', 'item');
   }
 
   /** Runs one step, and returns its tokens. */
   step(): Token[] {
+    if (this.#mode === 'json' && this.#objectCount >= MAX_INSPECTED_OBJECTS) this.#assignsOrdinals = !isHeapLow();
     for (this.#budget = VALUES_PER_STEP; this.#budget > 0 && this.status === 'walking'; this.#budget--) {
       const open = this.#stack.at(-1);
       if (open === undefined) this.status = 'done';
@@ -120,36 +144,50 @@ export class ValueWalk {
 
   #visit(original: unknown, key: string | number, position: 'field' | 'element' | 'item'): void {
     const hasManySiblings = (this.#stack.at(-1)?.nextIndex ?? 0) > FAST_PATH_MIN_SIBLINGS;
-    if (hasManySiblings && !this.#tracksObjects && this.#isSmallPlainJson(original, FAST_PATH_DEPTH)) return;
-    const keepsUndefined = position === 'item' || (position === 'field' && this.#mode === 'graph');
-    if (this.#onChange !== undefined) this.#reportChanges(original, keepsUndefined, this.#onChange);
+    if (hasManySiblings && this.#mode === 'json' && !this.#inspectsProperties && this.#takeFastPath(original)) return;
+    if (this.#onChange !== undefined) this.#reportChanges(original, position === 'element', this.#onChange);
     if (this.#mode === 'json' && isJsonLeaf(original)) return;
-    const value = convertLikeJson(original, key);
+    const builtInTag = this.#mode === 'exact' ? createBuiltInTag(original) : null;
+    if (builtInTag !== null) this.builtInPath ??= this.getPath();
+    const value = builtInTag === null ? convertLikeJson(original, key) : original;
     if (position === 'field') {
-      if (value === undefined && !(keepsUndefined && original === undefined)) return;
+      if (value === undefined && !(this.#keepsReferences && original === undefined)) return;
       this.#emit(key);
     }
-    if (value === undefined) this.#emit(position === 'element' ? null : ['undefined']);
+    const becomesNull = position === 'element' && !(this.#mode === 'exact' && original === undefined);
+    if (value === undefined) this.#emit(becomesNull ? null : ['undefined']);
     else if (typeof value === 'bigint') this.#emitExtended(['bigint', String(value)]);
     else if (typeof value === 'number' && !Number.isFinite(value)) this.#emitExtended(['number', String(value)]);
-    else if (typeof value === 'object' && value !== null) this.#open(original, value);
+    else if (typeof value === 'object' && value !== null) this.#open(original, value, builtInTag);
     else this.#emit(value as Token);
   }
 
-  #reportChanges(value: unknown, keepsUndefined: boolean, onChange: ChangeListener): void {
-    const change = describeChange(value, keepsUndefined);
+  #reportChanges(value: unknown, isElement: boolean, onChange: ChangeListener): void {
+    const change = isElement && value === undefined ? UNDEFINED_ELEMENT : describeChange(value);
     if (change !== null) onChange(change, this.getPath);
-    if (typeof value === 'object' && value !== null && !isPlain(value) && this.#overlaps.record(value))
-      onChange('a second view of the same bytes', this.getPath);
+    if (!this.#isThorough || typeof value !== 'object' || value === null) return;
+    if (!isPlain(value) && this.#overlaps.record(value)) onChange(SECOND_VIEW, this.getPath);
   }
 
-  /** The fast path of `json` mode. It allocates nothing, and returns false when in doubt. */
+  /** The fast path of `json` mode. It returns false when in doubt, and then forgets the objects that it has seen. */
+  #takeFastPath(value: unknown): boolean {
+    const isDone = this.#isSmallPlainJson(value, FAST_PATH_DEPTH);
+    if (!isDone)
+      for (const object of this.#fastPathObjects) for (const shard of this.#ordinalShards) shard.delete(object);
+    this.#fastPathObjects.length = 0;
+    return isDone;
+  }
+
   #isSmallPlainJson(value: unknown, depth: number): boolean {
     if (this.#budget-- <= 0) return false;
     if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0);
     if (typeof value !== 'object') return typeof value === 'string' || typeof value === 'boolean';
     if (value === null) return true;
     if (depth === 0 || 'toJSON' in value) return false;
+    if (this.#isThorough) {
+      if (this.#findOrAssignOrdinal(value) !== null) return false;
+      this.#fastPathObjects.push(value);
+    }
     if (Array.isArray(value) && value.constructor === Array) {
       for (const element of value) if (!this.#isSmallPlainJson(element, depth - 1)) return false;
       return true;
@@ -160,15 +198,15 @@ export class ValueWalk {
     return true;
   }
 
-  get #tracksObjects(): boolean {
-    return this.#mode !== 'json' || (this.#onChange !== undefined && this.#objectCount < MAX_TRACKED_JSON_OBJECTS);
+  get #inspectsProperties(): boolean {
+    return this.#isThorough && this.#objectCount < MAX_INSPECTED_OBJECTS;
   }
 
-  #open(original: unknown, value: object): void {
-    const ordinal = this.#findOrAssignOrdinal(original);
-    if (ordinal !== null && this.#mode === 'graph') return this.#emit(['ref', ordinal]);
+  #open(original: unknown, value: object, builtInTag: BuiltInTag | null): void {
+    const ordinal = this.#mode === 'json' && !this.#isThorough ? null : this.#findOrAssignOrdinal(original);
+    if (ordinal !== null && this.#keepsReferences) return this.#emit(['ref', ordinal]);
     if (ordinal !== null) this.#repeatCount++;
-    const tag = createOpeningTag(value);
+    const tag = builtInTag ?? createOpeningTag(value);
     const [type] = tag;
     const isJson = type === '{' || type === '[';
     // Floyd's cycle detection: inside a cycle the stack becomes periodic, so its middle eventually equals its top.
@@ -179,25 +217,24 @@ export class ValueWalk {
       this.status = 'gaveUp';
       return;
     }
-    if (ordinal !== null && !Object.isFrozen(original))
-      this.#onChange?.('a second reference to one object', this.getPath);
+    if (ordinal !== null && !Object.isFrozen(original)) this.#onChange?.(SECOND_REFERENCE, this.getPath);
     this.#emit(tag);
-    const items = isJson ? null : iterateItems(value, this.#mode === 'graph');
+    const items = isJson ? null : iterateItems(value, this.#keepsReferences);
     const names = type === '{' ? Object.keys(value) : null;
-    if (this.#onChange !== undefined && isJson && this.#objectCount < MAX_TRACKED_JSON_OBJECTS) {
+    if (isJson && this.#inspectsProperties) {
       const change = describeProperties(value, (names ?? (value as unknown[])).length);
-      if (change !== null) this.#onChange(change, this.getPath);
+      if (change !== null) this.#onChange?.(change, this.getPath);
     }
     this.#stack.push({ original, value, type, items, names, nextIndex: 0 });
   }
 
   /** Returns null at the first visit of an object. */
   #findOrAssignOrdinal(object: unknown): number | null {
-    if (!this.#tracksObjects) return null;
     for (const shard of this.#ordinalShards) {
       const ordinal = shard.get(object);
       if (ordinal !== undefined) return ordinal;
     }
+    if (!this.#assignsOrdinals) return null;
     this.#ordinalShards.at(-1)?.set(object, this.#objectCount++);
     if (this.#objectCount % MAX_SHARD_SIZE === 0) this.#ordinalShards.push(new Map());
     return null;
@@ -211,13 +248,6 @@ export class ValueWalk {
     if (this.#mode === 'json') this.status = 'gaveUp';
     this.#emit(token);
   }
-}
-
-/** Unlike `instanceof`, this also works for objects from another realm, such as a test runner's. */
-function getClassName(value: object): string {
-  const prototype = Object.getPrototypeOf(value) as { constructor?: { name?: string } } | null;
-  if (prototype === Object.prototype) return 'Object';
-  return prototype === Array.prototype ? 'Array' : (prototype?.constructor?.name ?? 'Object');
 }
 
 /** Whether the value keeps its JSON form whatever it contains, so that the slow conversion can be skipped. */
@@ -248,32 +278,14 @@ function isPlain(value: object): boolean {
   return Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
 }
 
-const PRESERVED_CLASSES = new Set([
-  ...['Object', 'Array', 'Map', 'Set', 'RegExp', 'ArrayBuffer'],
-  ...Object.keys(VIEW_CLASSES),
-  ...Object.keys(ERROR_CLASSES),
-]);
-
-/** Describes a value that is decoded as something else, or returns null. */
-function describeChange(value: unknown, keepsUndefined: boolean): string | null {
-  if (typeof value === 'function' || typeof value === 'symbol') return `a ${typeof value}`;
-  if (value === undefined) return keepsUndefined ? null : 'undefined';
-  if (typeof value !== 'object' || value === null) return Object.is(value, -0) ? '-0' : null;
-  if (Object.getPrototypeOf(value) === null) return 'an object without a prototype';
+/** Returns null for any other value, such as an instance of a subclass. */
+function createBuiltInTag(value: unknown): BuiltInTag | null {
+  if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) === Object.prototype) return null;
+  if (Object.getPrototypeOf(value) === null) return Array.isArray(value) ? null : ['Dictionary'];
   const className = getClassName(value);
-  if (className === 'RegExp' && (value as RegExp).lastIndex !== 0) return 'a RegExp with a lastIndex';
-  if (!PRESERVED_CLASSES.has(className)) return `an instance of ${className || 'a class'}`;
-  return typeof (value as { toJSON?: unknown }).toJSON === 'function' ? 'an object with a toJSON method' : null;
-}
-
-/** Describes the properties of a small object or array that are not copied as they are. `count` are copied. */
-function describeProperties(value: object, count: number): string | null {
-  if (count > MAX_INSPECTED_PROPERTIES) return null;
-  const keys = Reflect.ownKeys(value);
-  if (Array.isArray(value)) return keys.length > count + 1 ? 'an array with named properties' : null;
-  if (keys.length > count) return 'an object with symbol keys or non-enumerable properties';
-  const hasAccessor = keys.some((key) => !('value' in (Object.getOwnPropertyDescriptor(value, key) ?? {})));
-  return hasAccessor ? 'an object with a getter or setter' : null;
+  if (types.isDate(value) && className === 'Date') return ['Date', Number.isNaN(+value) ? null : +value];
+  if (!ArrayBuffer.isView(value) || !BUILT_IN_TYPES.has(className)) return null;
+  return [className as 'Buffer', value.byteLength];
 }
 
 function createOpeningTag(value: object): OpeningTag {
@@ -285,15 +297,6 @@ function createOpeningTag(value: object): OpeningTag {
   if (ArrayBuffer.isView(value)) return [getViewType(value) as keyof typeof VIEW_CLASSES, value.byteLength];
   if (!types.isNativeError(value)) return OBJECT;
   return ['Error', Object.hasOwn(ERROR_CLASSES, value.name) ? (value.name as keyof typeof ERROR_CLASSES) : 'Error'];
-}
-
-/** Also recognizes a proxy of a map, and a map from another realm. */
-function isMap(value: object): value is Map<unknown, unknown> {
-  return value instanceof Map || types.isMap(value);
-}
-
-function isSet(value: object): value is Set<unknown> {
-  return value instanceof Set || types.isSet(value);
 }
 
 function* iterateItems(value: object, includesStack: boolean): Generator<unknown> {
@@ -319,6 +322,6 @@ function* iterateSlices(bytes: Buffer): Generator<string> {
 function formatPosition({ type, names, nextIndex }: OpenObject): string {
   const index = nextIndex - 1;
   const name = names?.[index];
-  if (name !== undefined) return /^[a-z_$][\w$]*$/i.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
+  if (name !== undefined) return formatField(name);
   return type === 'Map' ? `.${index % 2 === 0 ? 'keys' : 'values'}()[${index >> 1}]` : `[${index}]`;
 }

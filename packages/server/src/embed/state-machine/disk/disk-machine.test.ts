@@ -5,6 +5,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { encodePlain } from '../../sessions/envelope.ts';
 import { jsonCodec } from '../codec/codec.ts';
+import { resultCodec } from '../codec/result-codec.ts';
 import type { DiskStateMachine } from '../state-machine.ts';
 import { DiskSnapshotSource } from './disk-copy.ts';
 import { DiskMachine } from './disk-machine.ts';
@@ -35,7 +36,7 @@ function createAdapter(overrides: Partial<UserMachine>) {
   const machine = new DiskMachine({
     create: () => ({ ...NO_OP_MACHINE, ...overrides }),
     commands: jsonCodec<number>(),
-    resultCodec: jsonCodec<number>(),
+    resultCodec: resultCodec<number>(undefined),
     version: undefined,
     skipEntries: [],
     directory,
