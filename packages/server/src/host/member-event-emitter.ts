@@ -21,7 +21,7 @@ export interface MemberEventMap {
   readonly members: readonly [{ readonly members: readonly MemberView[] }];
   /**
    * The listed members had a different state after entry `index`: their state machines run different code or are not
-   * deterministic. If a majority agrees on one state, the members that disagree stop with `StateDiverged`.
+   * deterministic. A member stops with `StateDiverged` once no majority can have its state.
    */
   readonly diverged: readonly [
     { readonly index: number; readonly members: readonly string[]; readonly error: PolderError },

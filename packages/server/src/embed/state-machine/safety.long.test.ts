@@ -10,6 +10,7 @@ import {
   startClusterOf,
   track,
 } from '@polder/test-support/in-process-cluster';
+import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, describe, expect, it } from 'vitest';
 import {
   type ApplyContext,
@@ -236,6 +237,27 @@ describe('members with different code', () => {
     expect(await healthyMember.read(({ total }) => total)).toBe(1);
   });
 
+  it.each([2, 3, 4])(
+    'all of %i members on TCP stop if no majority agrees, and say to keep their data',
+    async (count) => {
+      const members = (await loopbackMembers(count)).map(({ name, id, peerPort }) => ({ name, id, peerPort }));
+      const counters = await Promise.all(
+        members.map(({ name, id }) =>
+          start({
+            name,
+            members,
+            dataDirectory: temporaryDirectory(),
+            stateMachine: counterFactory(id),
+            compareStatesMs: 20,
+          }),
+        ),
+      );
+      await counters[0]?.propose({ add: 1 }).catch(() => undefined);
+      const message = expect.stringMatching(/keep every directory.*digest\(\).*compareStatesMs: null/);
+      for (const { stopped } of counters) expect(await stopped).toMatchObject({ code: 'StateDiverged', message });
+    },
+  );
+
   it('the divergence is detected under load, although a round trip is longer than the interval', async () => {
     const network = new LocalNetwork();
     const { members } = await startCounters((name) => ({
@@ -274,6 +296,14 @@ describe('members with different code', () => {
     const cluster = await startCounters((name) => ({
       stateMachine: machineFactory(name),
       version: name === 'c' ? 1 : 0,
+      compareStatesMs: 5,
+    }));
+    expect(await runComparisons(cluster)).toBeNull();
+  });
+
+  it('a custom codec that encodes each state differently stops no member', async () => {
+    const cluster = await startCounters((name) => ({
+      codecs: { state: { encode: (total: number) => Buffer.from(`${total} ${name}`), decode: () => 0 } },
       compareStatesMs: 5,
     }));
     expect(await runComparisons(cluster)).toBeNull();
