@@ -124,7 +124,15 @@ export function asReadError(error: OperationError): OperationError {
   return new OperationError(error.code, 'notApplied', message, { cause: error.cause });
 }
 
-export function stoppingError(): OperationError {
+/** `cause` is the failure that has stopped the member, if any. */
+export function stoppingError(cause: Error | null = null): OperationError {
+  if (cause !== null)
+    return new OperationError(
+      'Stopped',
+      'notApplied',
+      `Nothing was changed, because this member has stopped: ${cause.message}`,
+      { cause },
+    );
   return new OperationError(
     'Stopped',
     'notApplied',
