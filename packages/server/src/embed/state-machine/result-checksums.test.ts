@@ -1,0 +1,84 @@
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, onTestFinished, test } from 'vitest';
+import { SYSTEM_CLOCK } from '../../base/clock.ts';
+import { startReplicated } from './replicated.ts';
+
+/** Each start gets the function that computes its results. */
+function setUp() {
+  const dataDirectory = temporaryDirectory();
+  const start = async (apply: (command: number) => unknown, options = {}, environment = {}) => {
+    const stateMachine = () => ({ apply, snapshot: () => 0, restore() {}, view: () => 0 });
+    const member = await startReplicated({ dataDirectory, stateMachine, ...options }, environment);
+    onTestFinished(() => member.close());
+    return member;
+  };
+  const run = async (apply: (command: number) => unknown, options = {}) => {
+    const member = await start(apply, options);
+    await member.propose(1).finally(() => member.close());
+  };
+  return { file: join(dataDirectory, 'result-checksums'), start, run };
+}
+
+test.each<[string, unknown, unknown]>([
+  ['a number', 1, 2],
+  ['a field', { order: { atMs: 1 } }, { order: { atMs: 2 } }],
+  ['a date in a map', new Map([[1, new Date(1)]]), new Map([[1, new Date(2)]])],
+  ['bytes', Uint8Array.of(1), Uint8Array.of(2)],
+  ['a result into none', 1, undefined],
+])('a replay that changes %s stops the member, until the file is removed', async (_, before, after) => {
+  const { file, run } = setUp();
+  await run(() => before);
+  const message = expect.stringMatching(/clock or random numbers.*without a new version.*remove .*result-checksums/);
+  for (const _start of [1, 2])
+    await expect(run(() => after)).rejects.toMatchObject({
+      code: 'Stopped',
+      cause: { code: 'NotDeterministic' },
+      message,
+    });
+  await run(() => before);
+  rmSync(file);
+  await run(() => after);
+});
+
+test('the result of a session is checked too', async () => {
+  const { start, run } = setUp();
+  const member = await start(() => 1);
+  await (await member.session()).propose(1);
+  await member.close();
+  await expect(run(() => 2)).rejects.toMatchObject({ cause: { code: 'NotDeterministic' } });
+});
+
+test('the order of fields, a stack trace and the bytes of a custom codec may change', async () => {
+  const first = setUp();
+  await first.run(() => ({ a: 1, b: new Error('no') }));
+  await first.run(() => ({ b: new Error('no'), a: 1 }));
+  const second = setUp();
+  for (const padding of ['', ' ']) {
+    const result = {
+      encode: (value: unknown) => Buffer.from(`${value}${padding}`),
+      decode: (bytes: Uint8Array) => Number(Buffer.from(bytes)),
+    };
+    await second.run(() => 1, { codecs: { result } });
+  }
+  expect([first.file, second.file].map(existsSync)).toEqual([true, true]);
+});
+
+test('a file that is damaged, of another version or not writable stops nothing', async () => {
+  const { file, run } = setUp();
+  await run(() => 1);
+  await run(() => 2, { version: 1 });
+  writeFileSync(file, '1\n{"version":1,"results":[[2,1,0],[3,1,0]]}\n');
+  await run(() => 3, { version: 1 });
+  rmSync(file);
+  mkdirSync(file);
+  await expect(run(() => 4, { version: 1 })).resolves.toBeUndefined();
+});
+
+test('the file is written while the member runs, so that a crash is covered', async () => {
+  const { file, start } = setUp();
+  const clock = { ...SYSTEM_CLOCK, every: (ms: number, task: () => void) => SYSTEM_CLOCK.every(ms / 100, task) };
+  await (await start(() => 1, {}, { clock })).propose(1);
+  await expect.poll(() => existsSync(file)).toBe(true);
+});

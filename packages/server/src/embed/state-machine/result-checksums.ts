@@ -1,0 +1,130 @@
+/**
+ * Notices a replay that changes what callers were told. A member keeps checksums of the results of its latest proposals
+ * in a file, and compares them when it applies those entries again. A single member has no other check of determinism.
+ */
+import { join, resolve } from 'node:path';
+import { types } from 'node:util';
+import { crc32c, type Entry, PolderError, utf8 } from '@polder/core';
+import type { Host } from '../../host/host.ts';
+import { readChecksummedJson, writeChecksummedJson } from '../../storage/disk/checksummed-json.ts';
+import { ignoreRejection } from './callbacks.ts';
+import type { ApplyOutcome } from './execution.ts';
+
+const FILE = 'result-checksums';
+const MAX_RESULTS = 1_024;
+const WRITE_INTERVAL_MS = 3_000;
+/** Most results are displaced before the next write, so they are hashed only then, or once they take this much memory. */
+const MAX_UNHASHED_BYTES = 4 * 1024 * 1024;
+
+type Outcome = Extract<ApplyOutcome, { type: 'constant' | 'result' }>;
+
+interface StoredChecksums {
+  /** The option `version` of the program that returned these results. */
+  readonly version: number;
+  readonly results: readonly (readonly [index: number, term: number, checksum: number])[];
+}
+
+export interface ResultChecksumsOptions {
+  readonly dataDirectory: string;
+  readonly memberId: number;
+  readonly version: number;
+  readonly decode: (result: Uint8Array) => unknown;
+}
+
+export class ResultChecksums {
+  readonly #options: ResultChecksumsOptions;
+  readonly #path: string;
+  /** By index, oldest first. */
+  readonly #checksums = new Map<number, { readonly term: number; readonly checksum: number }>();
+  /** The entries up to this index were applied before the start. */
+  readonly #replayedThrough: number;
+  #unhashed: { readonly index: number; readonly term: number; readonly outcome: Outcome }[] = [];
+  #unhashedBytes = 0;
+  #isChanged = false;
+  #writing: Promise<void> | null = null;
+
+  constructor(options: ResultChecksumsOptions) {
+    this.#options = options;
+    this.#path = join(resolve(options.dataDirectory), FILE);
+    const stored = readChecksummedJson<StoredChecksums>(this.#path);
+    const results = stored?.version === options.version ? stored.results : [];
+    for (const [index, term, checksum] of results) this.#checksums.set(index, { term, checksum });
+    this.#replayedThrough = results.at(-1)?.[0] ?? 0;
+  }
+
+  /** Writes the file every few seconds, and when the member closes. */
+  startWriting(host: Pick<Host<never, never, never, never>, 'options' | 'onClose'>): void {
+    const cancel = host.options.clock.every(WRITE_INTERVAL_MS, () => void this.#write());
+    host.onClose(async () => {
+      cancel();
+      await this.#writing;
+      await this.#write();
+    });
+  }
+
+  /** Throws `NotDeterministic` if the entry had another result before the start. */
+  onApplied({ index, term, origin }: Entry, outcome: ApplyOutcome | null): void {
+    if (outcome?.type !== 'constant' && outcome?.type !== 'result') return;
+    if (index <= this.#replayedThrough) {
+      const earlier = this.#checksums.get(index);
+      if (earlier?.term === term && earlier.checksum !== this.#hash(outcome)) throw this.#changedError(index);
+      return;
+    }
+    // A command without a result proves nothing, and would displace one that does.
+    if (origin?.member !== this.#options.memberId || outcome.result === undefined) return;
+    this.#isChanged = true;
+    if (this.#unhashed.push({ index, term, outcome }) === 2 * MAX_RESULTS) this.#unhashed.splice(0, MAX_RESULTS);
+    this.#unhashedBytes += (outcome.result as { length?: number } | null)?.length ?? 0;
+    if (this.#unhashedBytes > MAX_UNHASHED_BYTES) this.#hashLatest();
+  }
+
+  #hashLatest(): void {
+    for (const { index, term, outcome } of this.#unhashed.slice(-MAX_RESULTS))
+      this.#checksums.set(index, { term, checksum: this.#hash(outcome) });
+    this.#unhashed = [];
+    this.#unhashedBytes = 0;
+    for (const index of this.#checksums.keys()) if (this.#checksums.size > MAX_RESULTS) this.#checksums.delete(index);
+  }
+
+  /** Hashes the value instead of its bytes, which a custom codec or the order of fields may change harmlessly. */
+  #hash(outcome: Outcome): number {
+    try {
+      const result =
+        outcome.type === 'constant' ? outcome.result : ignoreRejection(this.#options.decode(outcome.result));
+      return crc32c(utf8(JSON.stringify([result], toComparable)));
+    } catch {
+      // The caller got an error instead, or the result has a cycle.
+      return 0;
+    }
+  }
+
+  /** Never rejects, because a missing file only leaves a replay unchecked. */
+  #write(): Promise<void> | null {
+    if (!this.#isChanged || this.#writing !== null) return this.#writing;
+    this.#isChanged = false;
+    this.#hashLatest();
+    const results = [...this.#checksums].map(([index, { term, checksum }]) => [index, term, checksum] as const);
+    const stored: StoredChecksums = { version: this.#options.version, results };
+    this.#writing = writeChecksummedJson(this.#path, stored)
+      .catch(() => void (this.#isChanged = true))
+      .finally(() => (this.#writing = null));
+    return this.#writing;
+  }
+
+  #changedError(index: number): PolderError {
+    const problem = `the replay of entry ${index} gives another result than the one that this member returned`;
+    const causes = 'Either apply reads the clock or random numbers, or its code has changed without a new version';
+    const remedy = `Nothing is lost. Correct the code and restart, or remove ${this.#path} to accept the change`;
+    return new PolderError('NotDeterministic', `${problem}. ${causes}. ${remedy}.`);
+  }
+}
+
+function toComparable(_name: string, value: unknown): unknown {
+  if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value))) return String(value);
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  if (types.isMap(value) || types.isSet(value)) return [...value];
+  if (types.isAnyArrayBuffer(value)) return crc32c(new Uint8Array(value));
+  if (ArrayBuffer.isView(value)) return crc32c(new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
+  const fields = Object.entries(value).toSorted(([first], [second]) => (first < second ? -1 : 1));
+  return Object.fromEntries(types.isNativeError(value) ? [['message', value.message], ...fields] : fields);
+}
