@@ -107,7 +107,7 @@ export async function startClusterOf<MemberType extends Replica>(
   const addresses = await addressesFor(transport);
   const sharedOptions = { members: addresses, timing: FAST_TIMING, ...(transport !== 'tcp' && { network }) };
   const pendingMembers = addresses.map(({ name }) =>
-    track(start({ ...sharedOptions, name, ...(directory !== undefined && { dataDirectory: join(directory, name) }) })),
+    track(start({ ...sharedOptions, name, dataDirectory: directory === undefined ? null : join(directory, name) })),
   );
   // If one member fails to start, the others must be tracked before the test's cleanup runs.
   await Promise.allSettled(pendingMembers);

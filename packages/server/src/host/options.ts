@@ -46,8 +46,11 @@ import { createSigner, type SigningKeys } from './signatures.ts';
 export interface EmbeddedOptions {
   /** Name of the cluster. Members of other clusters are rejected. Default: "polder". */
   readonly cluster?: string;
-  /** Directory for the log and snapshots. Default: they are kept in memory and lost when the member stops. */
-  readonly dataDirectory?: string;
+  /**
+   * Directory for the log and snapshots. With null, they are kept in memory and lost when the member stops. That is the
+   * default for a single member and on a `LocalNetwork`; members on TCP need the option.
+   */
+  readonly dataDirectory?: string | null;
   /**
    * Start a member that will be added to a running cluster with `membership.add`. `members` must contain this member,
    * with an id that was never used (see `nextMember` of `membership`), and may contain others. This option is
@@ -171,6 +174,8 @@ export interface MemberEnvironment {
 
 export interface ResolvedOptions extends EmbeddedOptions {
   readonly cluster: string;
+  /** Absent for a member in memory. */
+  readonly dataDirectory?: string;
   readonly self: MemberAddresses;
   readonly members: readonly MemberAddresses[];
   readonly logger: Logger;
@@ -213,7 +218,7 @@ const OPTION_VALIDATORS: FieldValidators<EmbeddedOptions & Placement> = {
   name: WELL_FORMED_STRING,
   members: listOf(fields(ADDRESS_VALIDATORS, 'name')),
   cluster: WELL_FORMED_STRING,
-  dataDirectory: WELL_FORMED_STRING,
+  dataDirectory: orNull(WELL_FORMED_STRING),
   join: BOOLEAN,
   autoReplace: BOOLEAN,
   replace: BOOLEAN,
@@ -290,6 +295,7 @@ export function resolveOptions(
     const message = `Member ${withoutPeerPort.name} has no peerPort. Give each member one, or connect all of them to the same LocalNetwork.`;
     throw new PolderError('NoPeerAddress', message);
   }
+  checkDataDirectory(options, members);
   const { signs } = protocolOf(options.consensus);
   if (signs && (options.join === true || options.leaseReads === true)) {
     const what = options.join === true ? 'its membership is fixed' : 'it has no lease reads';
@@ -315,8 +321,10 @@ export function resolveOptions(
     clients: loadCertificates('clients', options.clientTls),
     peers: loadCertificates('peers', options.peerTls),
   };
+  const { dataDirectory, ...otherOptions } = options;
   return {
-    ...options,
+    ...otherOptions,
+    ...(typeof dataDirectory === 'string' && { dataDirectory }),
     cluster: options.cluster ?? 'polder',
     self,
     members,
@@ -326,6 +334,15 @@ export function resolveOptions(
     certificates,
     signer,
   };
+}
+
+/** A cluster that keeps nothing must be asked for, because an unset variable looks just like that. */
+function checkDataDirectory(options: EmbeddedOptions, members: readonly MemberAddresses[]): void {
+  const isOnTcp = options.network === undefined && (members.length > 1 || options.join === true);
+  if (options.dataDirectory !== undefined || !(isOnTcp || 'dataDirectory' in options)) return;
+  const problem = 'options.dataDirectory is undefined, so this member would lose all data when it stops';
+  const remedy = 'Pass a directory, or null to keep everything in memory';
+  throw new PolderError('InvalidOptions', `${problem}. ${remedy}. The member was not started.`);
 }
 
 function createPbftSigner(
@@ -341,7 +358,7 @@ function createPbftSigner(
   }
   if (signing !== undefined) return createSigner(signing, self, members);
   // Keys are generated only without a data directory, because stored signatures would outlive the generated keys.
-  if (network !== undefined && dataDirectory === undefined) {
+  if (network !== undefined && typeof dataDirectory !== 'string') {
     const names = members.map(({ name }) => name);
     return createSigner(network.signingKeys(self.name, names), self, members);
   }

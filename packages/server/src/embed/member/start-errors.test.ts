@@ -25,6 +25,22 @@ test.each<[string, MemberOptions, string]>([
   await expect(startMember(options)).rejects.toMatchObject({ code });
 });
 
+const onTcp = (...ids: readonly number[]) => ({
+  name: 'm1',
+  members: membersWithIds(...ids).map((member) => ({ ...member, peerPort: 0 })),
+});
+
+test.each<[string, object]>([
+  ['a single member with an unset variable', { dataDirectory: undefined }],
+  ['a member of a LocalNetwork with an unset variable', { ...clusterOptions(1, 2), dataDirectory: undefined }],
+  ['a member on TCP', onTcp(1, 2)],
+  ['a member that joins on TCP', { ...onTcp(4), join: true }],
+])('%s needs a data directory, or null for memory', async (_, options) => {
+  const message = expect.stringContaining('Pass a directory, or null');
+  await expect(startMember(options)).rejects.toMatchObject({ code: 'InvalidOptions', message });
+  await (await startMember({ ...options, dataDirectory: null })).close({ graceful: false });
+});
+
 test('starting a member twice on one network fails, and leaves the first instance connected', async () => {
   const options = clusterOptions(1, 2);
   const members = await Promise.all(['m1', 'm2'].map((name) => startMember({ ...options, name })));

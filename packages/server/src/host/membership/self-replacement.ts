@@ -127,10 +127,10 @@ export function optionsToRejoin<Options extends Settings>(options: Options, erro
 }
 
 /** Starts a member, and restarts it for each step of its replacement. */
-export async function startWithReplacement<Options extends Settings & Pick<HostOptions, 'dataDirectory'>, Result>(
-  options: Options,
-  start: (options: Options) => Promise<Result>,
-): Promise<Result> {
+export async function startWithReplacement<
+  Options extends Settings & { readonly dataDirectory?: string | null },
+  Result,
+>(options: Options, start: (options: Options) => Promise<Result>): Promise<Result> {
   for (let startCount = 1, currentOptions = options; ; startCount++) {
     try {
       return await start(currentOptions);
@@ -146,9 +146,9 @@ export async function startWithReplacement<Options extends Settings & Pick<HostO
 }
 
 /** Each step of a replacement is recorded in the data directory, so a full disk makes it repeat. */
-async function requireRoom(dataDirectory: string | undefined): Promise<void> {
+async function requireRoom(dataDirectory: string | null | undefined): Promise<void> {
   try {
-    if (dataDirectory !== undefined) await checkWritable(dataDirectory);
+    if (typeof dataDirectory === 'string') await checkWritable(dataDirectory);
   } catch (cause) {
     throw fatalSystemError('This member cannot be replaced', cause);
   }

@@ -25,6 +25,7 @@ const { consensus, target, level, keys, valueBytes, usesGrpc } = oracle.config;
 const member = await startMember({
   consensus,
   name: `m${machine}`,
+  dataDirectory: null,
   ...(consensus === 'pbft' && { signing: createSigningOptions() }),
   members: oracle.ids.map((id) => {
     return { id, name: `m${id}`, peerHost: `member-${id}`, peerPort: PEER_PORT, clientPort: CLIENT_PORT };

@@ -57,7 +57,7 @@ test('under PBFT, a member with one working link writes and reads', async () => 
 
 test("a member without a link to the leader shares SQLite's write lock with it", async () => {
   const start = (placement: MemberPlacement) =>
-    replicatedSqlite({ dataDirectory: '', ...placement, timing: STABLE_TIMING });
+    replicatedSqlite({ ...placement, dataDirectory: placement.dataDirectory ?? '', timing: STABLE_TIMING });
   const migrate = (db: Database) => db.migrate('create table counters (value); insert into counters values (0)', LIMIT);
   const { leader, followers } = await startClusterOf(start, migrate, {
     transport: 'tcp',

@@ -1,6 +1,7 @@
 /** Starts a member that replicates a user-defined, disk-backed state machine. */
 
 import { PolderError, protocolOf } from '@polder/core';
+import { WELL_FORMED_STRING } from '../../../base/arguments.ts';
 import { Host } from '../../../host/host.ts';
 import type { StorageLocation } from '../../../host/hosted.ts';
 import { type EmbeddedOptions, type MemberEnvironment, type Placement, resolveOptions } from '../../../host/options.ts';
@@ -47,7 +48,12 @@ export async function startOnDiskHost<Command, Result, View>(
   environment: MemberEnvironment = {},
   { isSelfChecking = false } = {},
 ): Promise<HostedOnDisk<Command, Result, View>> {
-  const resolved = resolveOptions(options, { ...OPTIONS, ...UNSUPPORTED_OPTIONS }, 'stateMachine', 'dataDirectory');
+  const resolved = resolveOptions(
+    options,
+    { ...OPTIONS, ...UNSUPPORTED_OPTIONS, dataDirectory: WELL_FORMED_STRING },
+    'stateMachine',
+    'dataDirectory',
+  );
   // Byzantine fault-tolerant protocols, which sign their messages, are not supported.
   if (protocolOf(options.consensus).signs) {
     const message = 'A disk-backed state machine needs consensus "raft" or "paxos". The member was not started.';
