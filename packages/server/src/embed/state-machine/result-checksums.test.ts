@@ -10,13 +10,13 @@ function setUp() {
   const dataDirectory = temporaryDirectory();
   const start = async (apply: (command: number) => unknown, options = {}, environment = {}) => {
     const stateMachine = () => ({ apply, snapshot: () => 0, restore() {}, view: () => 0 });
-    const member = await startReplicated({ dataDirectory, stateMachine, ...options }, environment);
+    const member = await startReplicated({ dataDirectory, stateMachine, ...options } as never, environment);
     onTestFinished(() => member.close());
     return member;
   };
   const run = async (apply: (command: number) => unknown, options = {}) => {
-    const member = await start(apply, options);
-    await member.propose(1).finally(() => member.close());
+    await using member = await start(apply, options);
+    await member.propose(1);
   };
   return { file: join(dataDirectory, 'result-checksums'), start, run };
 }
@@ -48,6 +48,13 @@ test('the result of a session is checked too', async () => {
   await (await member.session()).propose(1);
   await member.close();
   await expect(run(() => 2)).rejects.toMatchObject({ cause: { code: 'NotDeterministic' } });
+});
+
+test('a member that has stopped in a replay shows its changed state to nobody', async () => {
+  const { start, run } = setUp();
+  await run(() => 1);
+  const member = await start(() => 2);
+  expect(() => member.readLocal(() => 0)).toThrow('the replay of entry');
 });
 
 test('the order of fields, a stack trace and the bytes of a custom codec may change', async () => {
