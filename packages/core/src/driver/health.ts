@@ -21,6 +21,7 @@ export interface HealthSample {
   /** Whether a checkpoint or a snapshot is waiting for disk space. */
   readonly lacksSpace: boolean;
   readonly isRepairing: boolean;
+  readonly isIndexing: boolean;
 }
 
 /**
@@ -54,14 +55,16 @@ export class Health extends SerializableState {
   /** Called at the end of each driver iteration. */
   observe(
     nowUs: number,
-    { progressCounters, replica, appliedIndex, isStoreFull, lacksSpace, isRepairing }: HealthSample,
+    { progressCounters, replica, appliedIndex, isStoreFull, lacksSpace, isRepairing, isIndexing }: HealthSample,
   ): void {
     const { stepReplica, report } = this.#options;
     const stalls = this.#stallDetector;
     stalls.observe(nowUs, progressCounters);
     this.applyLag.observe(nowUs, replica.role === 'leader' ? replica.lastIndex : 0, appliedIndex);
 
-    const eligibility = this.#rules.getLeaderEligibility(stalls, isRepairing || lacksSpace);
+    // A single member has nobody to wait for, so it elects itself while it indexes.
+    const hasPeers = replica.configuration.members.length > 1;
+    const eligibility = this.#rules.getLeaderEligibility(stalls, isRepairing || lacksSpace || (isIndexing && hasPeers));
     if (eligibility !== this.#eligibility) stepReplica({ type: 'fitness', fitness: eligibility });
     this.#eligibility = eligibility;
 
@@ -72,7 +75,7 @@ export class Health extends SerializableState {
     this.isDiskStalled = isDiskStalled;
 
     // A single-member cluster keeps accepting requests, because its clients cannot fail over.
-    const rejectsRequests = isRepairing || (isBlocked && replica.configuration.members.length > 1);
+    const rejectsRequests = isRepairing || (isBlocked && hasPeers);
     if (rejectsRequests && !this.isRejectingRequests)
       stepReplica({ type: 'control', command: { type: 'abandonProposals' } });
     this.isRejectingRequests = rejectsRequests;

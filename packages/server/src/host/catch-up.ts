@@ -91,8 +91,8 @@ export class CatchUp {
    * report keys as missing.
    */
   get #hasServableState(): boolean {
-    const { appliedIndex, configuration, isRepairing } = this.#host.status();
-    return !isRepairing && appliedIndex > 0 && mayVote(configuration, this.#host.options.self.id);
+    const { appliedIndex, configuration, isRepairing, isIndexing = false } = this.#host.status();
+    return !isRepairing && !isIndexing && appliedIndex > 0 && mayVote(configuration, this.#host.options.self.id);
   }
 
   /** Called when the log is loaded. */
@@ -140,7 +140,7 @@ export class CatchUp {
       if (this.#isStopped) throw stoppingError();
       if (signal?.aborted === true) throw abortError(signal, false);
       if (this.#host.options.clock.nowMs() >= deadlineMs) throw asReadError(timeoutError(timeoutMs));
-      if (this.isLeaderOverdue) throw noQuorumError();
+      if (this.isLeaderOverdue && this.#host.status().isIndexing !== true) throw noQuorumError();
       await this.nextPoll();
     }
   }

@@ -47,6 +47,11 @@ export function repairingError(): OperationError {
   return new OperationError('NoLeader', 'notApplied', message);
 }
 
+export function indexingError(): OperationError {
+  const message = 'This member is still indexing its data after a start. Try again, or ask another member.';
+  return new OperationError('NoLeader', 'notApplied', message);
+}
+
 /**
  * The driver also rejects requests with `NoLeader` during a repair or a disk stall. Returns an error that names that
  * cause, or null if neither applies.

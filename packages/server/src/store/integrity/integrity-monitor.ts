@@ -30,7 +30,7 @@ const IDLE_MS = 1_000;
 const SCRUB = { stepBytes: 64 * 1024, pauseMs: 400, fastBytes: 8 * 1024 * 1024, fastPauseMs: 20 } as const;
 /** The pause between two scrub passes is `factor` times the duration of a pass, but at least `minMs`. */
 const SCRUB_PASS_PAUSE = { minMs: 10_000, factor: 4 } as const;
-/** Pacing of index building. It is fast, because reads are not fully verified until the indexes are complete. */
+/** Pacing of index building after a backfill. It is fast, because reads are not fully verified until then. */
 const INDEXING = { stepBytes: 256 * 1024, pauseMs: 1 } as const;
 const BACKFILL = { stepBytes: 64 * 1024, pauseMs: 2, idleMs: 50 } as const;
 /**
@@ -51,7 +51,7 @@ interface MonitoredMember {
   readonly clusterMembers: Pick<ClusterMembers, 'members' | 'byId' | 'nameOf'>;
   readonly links: Pick<PeerLinks, 'openChannel' | 'reachable'>;
   readonly requests: { waitUntil(condition: () => boolean, options: { timeoutMs: number }): Promise<void> };
-  status(): Pick<DriverStatus, 'role' | 'leader' | 'isRepairing'>;
+  status(): Pick<DriverStatus, 'role' | 'leader' | 'isRepairing' | 'isIndexing'>;
   onClose(close: () => Promise<void>): void;
 }
 
@@ -183,7 +183,7 @@ export class IntegrityMonitor {
 
   #runMaintenanceStep(): number {
     const store = this.#store;
-    if (store === null || isDamaged(this.#host)) return IDLE_MS;
+    if (store === null || isDamaged(this.#host) || this.#host.status().isIndexing === true) return IDLE_MS;
     const { damage = null } = store.engine;
     if (damage !== null) throw damage;
     if (store.checksummedEngine.buildIndexes(INDEXING.stepBytes)) return INDEXING.pauseMs;
