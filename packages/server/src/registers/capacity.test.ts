@@ -17,5 +17,15 @@ it.each([
   expect(fillTo(0.36)).toEqual([1, expect.stringContaining('more memory'), false]);
   expect(fillTo(0.49)).toEqual([1, expect.stringContaining('more memory'), false]);
   expect(fillTo(0.51)).toEqual([1, expect.stringContaining('more memory'), true]);
-  expect(fillTo(0.34)).toEqual([expect.closeTo(0.97), null, false]);
+  expect(fillTo(0.25)).toEqual([expect.any(Number), null, false]);
+});
+
+it.each([
+  [128, 19.2],
+  [256, 54.6],
+  [1_024, 323.4],
+])('in a container of %i MiB, clients may fill %d MiB, which leaves room for the process', (limitMib, shareMib) => {
+  using _limit = vi.spyOn(process, 'constrainedMemory').mockReturnValue(limitMib * 2 ** 20);
+  const space = { quotaBytes: Infinity, usedBytes: 0, fullReason: null };
+  expect(new Capacity(space, () => 0.9 * shareMib * 2 ** 20).fullRatio).toBeCloseTo(0.9);
 });

@@ -2,8 +2,12 @@
 import { memoryLimitBytes } from '../base/memory-limit.ts';
 
 const QUOTA_FRACTION = 0.9;
-/** A member that catches up may hold two versions of every key, and the rest of the process needs memory too. */
+/** What the process needs without any registers. */
+const PROCESS_BYTES = 100 * 2 ** 20;
+/** Of the memory beyond that. A member that catches up may hold two versions of every key, and the new writes. */
 const CLIENT_MEMORY_FRACTION = 0.35;
+/** Of all memory, however small it is. */
+const MIN_CLIENT_MEMORY_FRACTION = 0.15;
 /** Both sides of a partition may fill their share, so the limit for replicated values is higher. */
 const PEER_MEMORY_FRACTION = 0.5;
 
@@ -49,6 +53,8 @@ export class Capacity {
   }
 
   get #memoryRatio(): number {
-    return this.#getMemoryBytes() / (CLIENT_MEMORY_FRACTION * this.#memoryLimitBytes);
+    const limitBytes = this.#memoryLimitBytes;
+    const shareBytes = CLIENT_MEMORY_FRACTION * (limitBytes - PROCESS_BYTES);
+    return this.#getMemoryBytes() / Math.max(shareBytes, MIN_CLIENT_MEMORY_FRACTION * limitBytes);
   }
 }
