@@ -13,6 +13,7 @@ import type { Codec, RecoveredState, WriteSequenceNumber } from '../consensus/re
 import type { DiskResult, World } from '../world/world.ts';
 import type { LogRules } from './format.ts';
 import { Journal, type RecoveryOptions } from './journal.ts';
+import type { LogEnd } from './log.ts';
 
 const PHASES = ['opening', 'running', 'failed'] as const;
 export type HostPhase = (typeof PHASES)[number];
@@ -75,6 +76,10 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Serial
       },
       onDurable: (writeSequence) => this.step({ type: 'persisted', mark: writeSequence }),
     });
+  }
+
+  get logEnd(): LogEnd {
+    return this.journal.logEnd;
   }
 
   start(): void {

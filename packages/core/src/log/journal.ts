@@ -17,13 +17,14 @@ import type { LogRecord, RecoveredState, WriteSequenceNumber } from '../consensu
 import type { DiskOperation, DiskResult, Network, World } from '../world/world.ts';
 import type { EntryGroup } from './entry-reader.ts';
 import type { LogRules } from './format.ts';
-import { Log, type LogOptions } from './log.ts';
+import { Log, type LogEnd, type LogOptions } from './log.ts';
 import { logRecordCodec } from './records.ts';
 
 /** Recovery advice for damage that affects only the log of the registers (the leaderless store). */
 export const REPLACE_JOURNAL_ADVICE =
   'Stop the member, keep a copy of the log\'s directory ("registers" in the data directory), and check the disk. Then delete ' +
-  'that directory and start the member. It fetches the data from the other members.';
+  'that directory and start the member. It fetches the data from the other members. A single member has none to ' +
+  'ask: create a new cluster from a backup with "polder snapshot restore".';
 
 export type RecoveryOptions = Pick<LogOptions, 'marksSuspect' | 'getEntryGroup'>;
 
@@ -119,6 +120,10 @@ export class Journal extends SerializableState {
 
   open(): void {
     this.#log.open();
+  }
+
+  get logEnd(): LogEnd {
+    return this.#log;
   }
 
   /** The size of the recovered commands that `readEntries` has yet to read. */

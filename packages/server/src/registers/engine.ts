@@ -21,6 +21,7 @@ import type { MemberEnvironment } from '../host/options.ts';
 import { RealWorld } from '../host/world/real-world.ts';
 import { FileDisk } from '../storage/disk/file-disk.ts';
 import { type DiskShortage, ShortageRetrier } from '../storage/disk/shortage-retrier.ts';
+import { SoleLogGuard } from '../storage/disk/sole-log.ts';
 import { REGISTERS_DIRECTORY } from '../storage/disk/state-kind.ts';
 import { MemoryDisk, type MemoryVolume } from '../storage/memory-disk.ts';
 import { MeasuredDisk } from './measured-disk.ts';
@@ -35,7 +36,7 @@ const TIMING: RegisterTiming = { ...REGISTER_TIMING, exchangeUs: 1_000_000, idle
 const PROGRESS_INTERVAL_MS = 2_000;
 
 /** The parts of the member that the registers use. */
-export type MemberHost = Pick<Host<never, never, never, never>, 'options' | 'links' | 'onClose'>;
+export type MemberHost = Pick<Host<never, never, never, never>, 'options' | 'links' | 'onClose' | 'status'>;
 
 export interface EngineOptions extends RegistersSettings, Pick<MemberEnvironment, 'fileSystem'> {
   /** The ids of the initial members, with which the register store was created. */
@@ -58,6 +59,7 @@ export class RegistersEngine {
   readonly #registersHost: RegistersHost;
   readonly #disk: FileDisk | MemoryDisk;
   readonly #measuredDisk: MeasuredDisk;
+  readonly #soleLogGuard: SoleLogGuard;
   #onOpened: ((error: Error | null) => void) | null = null;
 
   private constructor(memberHost: MemberHost, disk: FileDisk | MemoryDisk, options: EngineOptions) {
@@ -96,6 +98,7 @@ export class RegistersEngine {
       onAnswer: onResponse,
       onStopped: fail,
     });
+    this.#soleLogGuard = new SoleLogGuard(memberHost, disk, this.#registersHost.logEnd);
     this.#world.attach({
       onFrame: (from, frame) => this.#registersHost.onFrame(from, frame),
       onDisk: (token, result) => this.#registersHost.onDisk(token, result),
@@ -223,11 +226,13 @@ export class RegistersEngine {
 
   async stop(): Promise<void> {
     this.#world.stop();
+    this.#soleLogGuard.onClose();
     await this.#disk.close();
   }
 
   #tick(): void {
     this.#registersHost.turn();
+    this.#soleLogGuard.onTick();
     if (this.#onOpened !== null && this.#registersHost.status().phase === 'running') this.#onOpened(null);
   }
 }

@@ -27,6 +27,7 @@ import {
 import type { Configuration, MembershipChange, Rejection } from '../../consensus/replica.ts';
 import type { StateMachine } from '../../consensus/state-machine.ts';
 import { DEFAULT_TIMING, type Timing } from '../../consensus/timing.ts';
+import type { LogEnd } from '../../log/index.ts';
 import type { DiskResult, Network } from '../../world/world.ts';
 import type { DriverOptions, DriverStatus } from '../options.ts';
 import type { OpenSnapshot } from '../snapshots.ts';
@@ -237,6 +238,10 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
       name: { index: stateMachine.appliedIndex(), term: this.#executor.term },
       source: stateMachine.openSnapshot(),
     };
+  }
+
+  get logEnd(): LogEnd {
+    return this.#host.logEnd;
   }
 
   /** Each command has the sequence number of its batch. Batches that only order reads leave gaps. */
