@@ -144,6 +144,22 @@ const SITUATIONS = {
     ONE,
     puts(1_500, 1_000, { outage: { machine: 1, ms: 4_500, isPause: true } }),
   ],
+  'outage: 40 puts of 10 kB beside impatient puts, cut off for 8 s, 10 s': [
+    ONE,
+    puts(40, 10_000, { timeout: '10s', impatientTimeout: '3s', outage: { machine: 4, ms: 8_000, isNoticed: true } }),
+  ],
+  'outage: 100 puts of 100 kB beside impatient puts, member paused for 7 s, 10 s': [
+    ONE,
+    puts(100, 100_000, { timeout: '10s', impatientTimeout: '5s', outage: { machine: 1, ms: 7_000, isPause: true } }),
+  ],
+  'outage: 100 puts of 100 kB beside impatient puts, member paused for 3 s, 4 s': [
+    ONE,
+    puts(100, 100_000, { timeout: '4s', impatientTimeout: '1.5s', outage: { machine: 1, ms: 3_000, isPause: true } }),
+  ],
+  'proxy: 10 puts of 200 kB, distant': [{ ...DISTANT, hasProxy: true }, puts(10, 200_000)],
+  'proxy: 100 puts of 200 kB, 20 ms away': [{ ...ONE, clientMs: 20, hasProxy: true }, puts(100, 200_000)],
+  'proxy: 25 puts of 200 kB, narrow': [{ ...NARROW, hasProxy: true }, puts(25, 200_000)],
+  'proxy: 60 puts of 200 kB, narrow (too many)': [{ ...NARROW, hasProxy: true }, puts(60, 200_000)],
 };
 
 /** A count varies by about its square root when unrelated code draws other random numbers. Zero must stay zero. */

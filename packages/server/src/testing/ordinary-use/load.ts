@@ -5,13 +5,15 @@ import { oracle as meter } from '../hunt/current-oracle.ts';
 const MACHINES = [1, 2, 3, 4];
 const getNowMs = () => meter.nowUs / 1_000;
 
-async function beginOutage({ machine, ms, isPause }) {
+/** With `isNoticed`, the outage's time and the calls begin once the client has lost its connection. */
+async function beginOutage(store, { machine, ms, isPause, isNoticed }) {
   const others = MACHINES.filter((other) => other !== machine);
   const links = others.flatMap((other) => [
     [machine, other],
     [other, machine],
   ]);
   meter.applyFault(isPause ? { type: 'pause', member: machine } : { type: 'partition', links });
+  if (isNoticed) await store.get('k', { timeout: '4s' }).catch(() => {});
   void sleep(ms).then(() => meter.applyFault(isPause ? { type: 'resume', member: machine } : { type: 'heal' }));
   await sleep(20);
 }
@@ -32,7 +34,7 @@ async function makeCalls({ calls, callers = calls, perSecond }, call) {
   return Promise.all(started);
 }
 
-/** Their timeout is too short for the load, so they are not counted. */
+/** Their timeout is too short for the load or the outage, so they are not counted. */
 async function putImpatiently(store, timeout) {
   for (let count = 0; count < 20; count++)
     await Promise.all([sleep(100), store.put('beside', 'v', { timeout }).catch(() => {})]);
@@ -63,7 +65,7 @@ export async function runLoad(stores, load) {
   for (const store of isFirst ? [] : stores)
     for (let count = 0; count < 3; count++) await store.put('k', isRead ? value : 'v', { timeout: '20s' });
   await sleep(3_000);
-  if (outage !== undefined) await beginOutage(outage);
+  if (outage !== undefined) await beginOutage(stores[0], outage);
   const figures = { calls, failed: 0, unknown: 0 };
   const countFailure = ({ outcome }) => {
     figures.failed++;

@@ -9,13 +9,14 @@ import { oracle as meter } from '../hunt/current-oracle.ts';
 import { CLIENT_PORT, PEER_PORT } from '../hunt/hosts.ts';
 import { wrapMethod } from '../hunt/wrap-method.ts';
 import { runLoad } from './load.ts';
+import { PROXY_PORT, startProxy } from './proxy.ts';
 import { WORKLOADS } from './workloads.ts';
 
 /** The members use this time to agree on their rules, and to start their registers. */
 const SETTLING_MS = 5_000;
 
 const machine = Number(process.env.MEMBER);
-const { memberCount, contact, clientMachine, work } = meter.config;
+const { memberCount, contact, clientMachine, hasProxy, work } = meter.config;
 
 function countCalls(target, method, count) {
   wrapMethod(target, method, (call) => {
@@ -40,6 +41,7 @@ async function runMember() {
   const logTo = { write: (line) => meter.log(machine, line) };
   const options = { name: `m${machine}`, members, dataDirectory: '/data', storage: 'memory', logTo };
   const member = await startMember(options, { fileSystem: { ...realFileSystem, open } });
+  if (hasProxy) startProxy(`http://member-${machine}:${CLIENT_PORT}`);
   for (; !meter.isPlaced; await sleep(200)) {
     if (member.status().role !== 'leader') continue;
     if (machine === 1) meter.onPlaced();
@@ -51,7 +53,7 @@ async function runMember() {
 async function runClients(member) {
   while (!meter.isPlaced) await sleep(100);
   await sleep(SETTLING_MS);
-  const connectTo = (id) => connect([`member-${id}:${CLIENT_PORT}`]);
+  const connectTo = (id) => connect([`member-${id}:${hasProxy ? PROXY_PORT : CLIENT_PORT}`]);
   if (typeof work === 'string') return meter.getCosts(await WORKLOADS[work](() => connectTo(contact)));
   return runLoad(
     work.isEmbedded ? [inProcess(member)] : await Promise.all((work.contacts ?? [contact]).map(connectTo)),
