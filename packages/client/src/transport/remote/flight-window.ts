@@ -15,6 +15,11 @@ const MAX_DISTANCE_MS = 1_000;
 /** A longer time without any answer is an outage. */
 const MAX_SILENCE_MS = 2_000;
 
+export interface TimedCall {
+  readonly timeoutMs: number;
+  readonly deadlineMs: number;
+}
+
 export interface AnsweredCall {
   /** The time that the call had left when it was sent. */
   readonly remainingMs: number;
@@ -29,7 +34,8 @@ export class FlightWindow {
   readonly #margin: number;
   #neededMs = 0;
   #fastestMs = MAX_DISTANCE_MS;
-  #lastAnswerMs = -Infinity;
+  /** Since when calls have been waiting without any response. */
+  #silenceStartMs = 0;
   #outageEndMs = -Infinity;
 
   /** A waiting call needs `margin` times as long as recent calls have taken. */
@@ -42,16 +48,21 @@ export class FlightWindow {
     return Math.min(this.#neededMs, OVERLOAD_SHARE * timeoutMs, MAX_TIMEOUT_MS);
   }
 
-  /** Called when nothing is in flight or waiting. */
-  reset(): void {
+  /** Called when a call begins while nothing is in flight or waiting. */
+  reset(nowMs: number): void {
     this.bytes = MAX_BYTES;
     this.#neededMs = 0;
+    this.#silenceStartMs = nowMs;
+  }
+
+  /** Called first for each answer or rejection, on whichever connection. */
+  onResponse(nowMs: number): void {
+    if (nowMs - this.#silenceStartMs > MAX_SILENCE_MS) this.#outageEndMs = nowMs;
+    this.#silenceStartMs = nowMs;
   }
 
   /** `flightCalls` calls are in flight, so that many answers replace the time that earlier ones needed. */
   onAnswered({ remainingMs, sentAtMs, flightBytes }: AnsweredCall, nowMs: number, flightCalls: number): void {
-    if (nowMs - Math.max(this.#lastAnswerMs, sentAtMs) > MAX_SILENCE_MS) this.#outageEndMs = nowMs;
-    this.#lastAnswerMs = nowMs;
     // A call that has sat out an outage says nothing about the next ones.
     if (sentAtMs < this.#outageEndMs) return;
     const tookMs = nowMs - sentAtMs;
@@ -65,13 +76,16 @@ export class FlightWindow {
   }
 
   /** Called when a call has timed out, or the member has rejected it as one too many. */
-  onOverload(timeoutMs: number): void {
-    this.onRefused(timeoutMs);
+  onOverload(call: TimedCall, nowMs: number): void {
+    this.onRefused(call, nowMs);
     this.bytes = Math.min(this.bytes, OVERLOAD_BYTES);
   }
 
   /** Called when a waiting call was refused. That says nothing about calls with longer timeouts. */
-  onRefused(timeoutMs: number): void {
+  onRefused({ timeoutMs, deadlineMs }: TimedCall, nowMs: number): void {
+    // A call that has lost its time in an outage, present or past, says nothing about what the others need.
+    const isSilent = nowMs - this.#silenceStartMs > Math.min(timeoutMs / 2, MAX_SILENCE_MS);
+    if (isSilent || deadlineMs - timeoutMs < this.#outageEndMs) return;
     this.#neededMs = Math.max(this.#neededMs, Math.min(timeoutMs, MAX_TIMEOUT_MS));
   }
 }
