@@ -1,58 +1,111 @@
-/** A client between two real clusters that have the same name. */
+/** A client whose address leads to another real cluster for a while. */
 import { connect } from '@polder/client';
+import { connect as connectPage } from '@polder/client/browser';
+import type { MemberOptions } from '@polder/server';
+import { failureOf } from '@polder/test-support/failure';
 import { closeMembers, startTrackedMember } from '@polder/test-support/in-process-cluster';
-import { loopbackMembers } from '@polder/test-support/ports';
-import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { freePort } from '@polder/test-support/ports';
+import { FaultyProxy } from '@polder/test-support/proxy';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 
 afterEach(closeMembers);
 
 const PATIENT = { timeout: '60s' } as const;
+const HASTY = { timeout: '300ms' } as const;
+const POLLING = { timeout: 60_000 };
 
-async function setUp() {
+/** Starts two clusters that both advertise the address of one tunnel, which leads to the first. */
+async function startTwoClusters(otherOptions: Partial<MemberOptions>) {
+  const ownPort = await freePort();
+  const otherPort = await freePort();
+  const tunnel = await FaultyProxy.start(ownPort);
   const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
-  onTestFinished(() => warn.mockRestore());
-  const start = async (members: Awaited<ReturnType<typeof loopbackMembers>>) => {
-    const member = await startTrackedMember({ name: members[0]?.name ?? '', members });
+  onTestFinished(async () => {
+    warn.mockRestore();
+    await tunnel.close();
+  });
+  const url = `http://${tunnel.address}`;
+  const start = async (port: number, options: Partial<MemberOptions>) => {
+    const members = [{ name: 'm1', id: 1, clientHost: '127.0.0.1', clientPort: Number(new URL(url).port) }];
+    const listenClientUrls = [`http://127.0.0.1:${port}`];
+    const member = await startTrackedMember({ name: 'm1', members, listenClientUrls, ...options });
     await member.put('first', 'commit');
     return member;
   };
-  const listWarnings = () => warn.mock.calls.map(([, options]) => options?.code);
-  return { start, listWarnings };
+  const own = await start(ownPort, {});
+  const other = await start(otherPort, otherOptions);
+  const leadTo = (member: typeof own): void => {
+    tunnel.targetPort = member === own ? ownPort : otherPort;
+    tunnel.disconnect();
+  };
+  const explanation = new RegExp(
+    `${tunnel.address} leads to another cluster \\(id [0-9a-f]+, instance .*connect again`,
+  );
+  return { url, own, other, otherPort, leadTo, explanation, warn };
 }
 
-test('a client follows a cluster that replaces its own at its only address, warns, and ends its watches', async () => {
-  const { start, listWarnings } = await setUp();
-  const addresses = await loopbackMembers(1);
-  const own = await start(addresses);
-  await using store = await connect([`${own.clientUrl}`], PATIENT);
-  const changes = store.watch('key', { from: 1 })[Symbol.asyncIterator]();
-  await store.put('key', 'old');
-  await changes.next();
-  await store.registers.write('register', 'old');
-  await own.close();
-  const successor = await start(addresses);
-  // The successor is further ahead than the watch, so only its id shows that it has another history.
-  for (let count = 0; count < 5; count++) await successor.put('key', 'new');
-  expect((await store.registers.read('register', PATIENT)).entry).toBeNull();
-  await expect(changes.next()).rejects.toMatchObject({ code: 'Reset' });
-  expect((await store.get('key', PATIENT)).entry?.text).toBe('new');
-  expect(listWarnings()).toEqual(['ClusterChanged']);
+describe.each([
+  ['the same name', {}],
+  ['another name', { cluster: 'staging' }],
+])('while its address leads to a cluster of %s', (_, otherOptions) => {
+  test.each([
+    ['gRPC', connect],
+    ['JSON', connectPage],
+  ])('calls over %s fail and a watch waits, until the own cluster is back', async (_, connectTo) => {
+    const { url, own, other, leadTo, explanation } = await startTwoClusters(otherOptions);
+    await using store = await connectTo([url], PATIENT);
+    const changes = store.watch('key')[Symbol.asyncIterator]();
+    const change = changes.next();
+    await store.put('before', 'value', PATIENT);
+    // The other cluster is further ahead than the watch, so only its ids show that it has another history.
+    for (let count = 0; count < 5; count++) await other.put('key', 'other');
+    leadTo(other);
+    await expect
+      .poll(async () => (await failureOf(store.put('stray', '', HASTY))).message, POLLING)
+      .toMatch(explanation);
+    expect(await failureOf(store.get('key', HASTY))).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });
+    expect(await other.get('stray')).toBeNull();
+    await own.put('key', 'own');
+    leadTo(own);
+    expect((await change).value).toMatchObject({ entry: { text: 'own' } });
+    expect((await store.get('key', PATIENT)).entry?.text).toBe('own');
+    await changes.return?.();
+  });
+
+  test('a write over JSON is refused, if it is the first request to get there', async () => {
+    const { url, other, otherPort } = await startTwoClusters(otherOptions);
+    await using store = await connectPage([url], PATIENT);
+    const realFetch = fetch;
+    const misroute = (input: unknown, init?: RequestInit) =>
+      realFetch(String(input).replace(url, `http://127.0.0.1:${otherPort}`), init);
+    const spy = vi.spyOn(globalThis, 'fetch').mockImplementationOnce(misroute);
+    onTestFinished(() => spy.mockRestore());
+    await store.put('key', 'own', PATIENT);
+    expect(await other.get('key')).toBeNull();
+  });
+
+  test('the registers fail, until the own cluster is back', async () => {
+    const { url, own, other, leadTo, explanation } = await startTwoClusters(otherOptions);
+    await using store = await connect([url], PATIENT);
+    await store.registers.write('key', 'own', PATIENT);
+    leadTo(other);
+    const write = () => store.registers.write('stray', 'value', HASTY);
+    await expect.poll(async () => (await failureOf(write())).message, POLLING).toMatch(explanation);
+    leadTo(own);
+    expect((await store.registers.read('key', PATIENT)).entry?.text).toBe('own');
+  });
 });
 
-test('the registers of a namesake are not used while the client stays with its own cluster', async () => {
-  const { start, listWarnings } = await setUp();
-  const addresses = await loopbackMembers(1);
-  const own = await start(await loopbackMembers(1));
-  const endpoints = [`127.0.0.1:${addresses[0]?.clientPort}`, `${own.clientUrl}`.replace('http://', '')];
-  const stores = await Promise.all(Array.from({ length: 8 }, () => connect(endpoints, PATIENT)));
-  onTestFinished(async () => void (await Promise.all(stores.map((store) => store.close()))));
-  const other = await start(addresses);
-  await own.close();
-  const writes = stores.map((store) => store.registers.write('key', 'value', { timeout: '500ms' }));
-  const outcomes = await Promise.allSettled(writes);
-  // A stalled machine may have let the three seconds pass, after which a client moves and warns.
-  expect(outcomes.filter(({ status }) => status === 'fulfilled').length).toBeLessThanOrEqual(listWarnings().length);
-  await expect.poll(listWarnings).toEqual(Array(8).fill('ClusterChanged'));
-  await stores[0]?.put('key', 'moved', PATIENT);
-  expect(await other.get('key')).not.toBeNull();
+test('a lock is not taken in the other cluster, and StillRetrying names that cluster', async () => {
+  const { url, own, other, leadTo, explanation, warn } = await startTwoClusters({});
+  await using store = await connect([url], PATIENT);
+  leadTo(other);
+  const lock = store.lock('payout');
+  await expect
+    .poll(() => warn.mock.calls, POLLING)
+    .toContainEqual([expect.stringMatching(explanation), { code: 'StillRetrying' }]);
+  leadTo(own);
+  await using held = await lock;
+  expect(held.signal.aborted).toBe(false);
+  expect((await other.range({ prefix: '' })).kvs).toHaveLength(1);
 });

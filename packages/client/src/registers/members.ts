@@ -8,11 +8,11 @@ import { GrpcCode, GrpcError } from '../grpc/status.ts';
 import { waitAtMost } from '../support/deadline.ts';
 import { ClientError } from '../support/error.ts';
 import { SLOW_CALL_MS, SLOW_FACTOR } from '../transport/http2/call-history.ts';
-import { addressTo } from '../transport/http2/cluster-ids.ts';
 import { dialInTurn, openConnection } from '../transport/http2/dialer.ts';
-import type { Endpoint, Endpoints } from '../transport/http2/endpoints.ts';
+import type { Endpoint } from '../transport/http2/endpoints.ts';
 import { type FailoverOptions, toConnectError } from '../transport/http2/failover.ts';
-import { type MemberConnection, OTHER_CLUSTER } from '../transport/http2/member-connection.ts';
+import type { MemberConnection } from '../transport/http2/member-connection.ts';
+import type { OwnCluster } from '../transport/remote/own-cluster.ts';
 import { type CallEnvironment, type MemberSource, SERVICE } from './member-source.ts';
 
 const PROBE_TIMEOUT_MS = 2_000;
@@ -174,18 +174,18 @@ export class RegisterMembers implements MemberSource {
     const credentials = user && Buffer.from(`${user.name}:${user.password}`).toString('base64');
     const connection = await openConnection(tls, {
       endpoint,
+      cluster: endpoints.cluster,
       user: undefined,
       leaderless: {
         metadata: credentials === undefined ? {} : { authorization: `Basic ${credentials}` },
-        probe: async (grpc, timeoutMs, member) => {
+        probe: async (grpc, timeoutMs) => {
           const sentAtMs = clock.monotonicMs();
-          const { wallMs, isInMinority, isSlow } = await checkReady(grpc, member, endpoints, timeoutMs);
+          const { wallMs, isInMinority, isSlow } = await checkReady(grpc, endpoint, endpoints.cluster, timeoutMs);
           const nowMs = clock.monotonicMs();
           const times = { clockOffsetMs: Number(wallMs) - nowMs, roundTripMs: nowMs - sentAtMs };
           this.#reports.set(endpoint.address, { ...times, isInMinority, isSlow });
         },
       },
-      acceptsInstance: (_, instanceId) => !endpoints.isOtherCluster({ clusterId: 0n, instanceId }),
       onUnhealthy: (unhealthy) => this.leave(unhealthy),
     });
     endpoints.hasConnected = true;
@@ -212,15 +212,12 @@ function toDialError(endpoints: readonly Endpoint[], causes: readonly unknown[])
 /** Sends no credentials, because the address may lead to another cluster. */
 async function checkReady(
   grpc: GrpcClient,
-  member: MemberConnection,
-  endpoints: Endpoints,
+  { address }: Endpoint,
+  cluster: OwnCluster,
   timeoutMs: number,
 ): Promise<StatusResponse> {
-  const status = StatusResponse.decode(
-    await grpc.call(`${SERVICE}/Status`, new Uint8Array(0), { timeoutMs, metadata: addressTo(endpoints.cluster) }),
-  );
-  const isOwn = endpoints.learn({ clusterId: status.clusterId, instanceId: member.instanceId });
-  const reason = isOwn ? (status.notReady ?? status.failure) : OTHER_CLUSTER;
+  const status = StatusResponse.decode(await grpc.call(`${SERVICE}/Status`, new Uint8Array(0), { timeoutMs }));
+  const reason = cluster.checkResponder(address, status)?.message ?? status.notReady ?? status.failure;
   if (reason !== undefined) throw new GrpcError(GrpcCode.unavailable, reason, { neverSent: true });
   return status;
 }

@@ -13,7 +13,7 @@ import {
 } from '../generated/etcdserverpb/rpc.ts';
 import type { KeyValue } from '../generated/mvccpb/kv.ts';
 import { encodeGrpcMessage, GrpcCode, GrpcError } from '../grpc/status.ts';
-import { INSTANCE_HEADER } from '../transport/http2/cluster-ids.ts';
+import { INSTANCE_HEADER } from '../transport/remote/own-cluster.ts';
 
 /** A compression flag and a 32-bit length precede each gRPC message. */
 const PREFIX_BYTES = 5;

@@ -113,13 +113,18 @@ export function watchContract(name: string, start: () => Promise<ProxiedServer>,
     it('fails if the store was reset to an earlier revision', async () => {
       const { revision } = await store.put('reset', '1', LONG_TIMEOUT);
       expect((await failureOf(take(store.watch('reset', { from: revision + 2 }), 1))).code).toBe('Reset');
-      const activeWatchFailure = failureOf(take(store.watch('reset'), 1));
-      const unreadWatch = store.watch('reset');
-      // This write acts as a barrier: the client holds it until both watches have determined their start revisions.
+    });
+
+    it('waits while its address leads to another cluster', async () => {
+      const controller = new AbortController();
+      const changes = take(store.watch('reset', { signal: controller.signal }), 1);
+      // This write acts as a barrier: the client holds it until the watch has determined its start revision.
       await store.put('another', '', LONG_TIMEOUT);
       await server.replaceWithEmpty();
-      expect((await activeWatchFailure).code).toBe('Reset');
-      expect((await failureOf(take(unreadWatch, 1))).code).toBe('Reset');
+      const readMessage = async () => (await failureOf(store.get('reset', { timeout: '200ms' }))).message;
+      await expect.poll(readMessage, { timeout: 60_000 }).toContain('leads to another cluster');
+      controller.abort();
+      expect(await changes).toEqual([]);
     });
   });
 }

@@ -50,7 +50,6 @@ export class VirtualConnection
     const connection = this as unknown as MemberConnection;
     const requestConnections = {
       usableConnection: connection,
-      clusterId: createHeader(0).clusterId,
       connectFailure: null,
       getConnection: async () => connection,
       failOver: () => undefined,

@@ -3,7 +3,7 @@ import { Endpoints } from './endpoints.ts';
 
 function describeTls(configured: readonly string[], hasTls: boolean, discovered: readonly string[] = []): string[] {
   const endpoints = new Endpoints(configured, hasTls, () => 0);
-  endpoints.learn({ clusterId: 1n });
+  endpoints.cluster.checkResponder('', { clusterId: 1n });
   endpoints.setDiscovered(discovered);
   return endpoints.all.map(({ address, isSecure }) => `${address} ${isSecure ? 'with' : 'without'} TLS`);
 }

@@ -2,7 +2,7 @@
  * The addresses of a cluster's members: those that the caller configured, and those discovered from the member list.
  */
 import { misuseError, redactAddress } from '../../support/error.ts';
-import { areOtherClusters, type ClusterIds, hasOtherName } from './cluster-ids.ts';
+import { OwnCluster } from '../remote/own-cluster.ts';
 
 export interface Endpoint {
   /** HOST:PORT, as in errors and events. */
@@ -31,8 +31,7 @@ export class Endpoints {
   preferredAddress: string | null = null;
   /** Whether any member was ever reached, which shows that the client's settings are right. */
   hasConnected = false;
-  /** The cluster that the client uses. */
-  cluster: ClusterIds = { clusterId: 0n };
+  readonly cluster = new OwnCluster();
 
   /** Throws `Misused` if an address is malformed. */
   constructor(addresses: readonly string[], hasTls: boolean, random: () => number) {
@@ -54,7 +53,7 @@ export class Endpoints {
   /** Replaces the discovered endpoints with `urls`, the client URLs in the cluster's current member list. */
   setDiscovered(urls: readonly string[]): void {
     // Without the cluster's id, the client could not verify who responds at a discovered address.
-    if (this.cluster.clusterId === 0n) return;
+    if (!this.cluster.isKnown) return;
     const knownAddresses = new Set(this.#configured.map(({ address }) => address));
     const discovered: Endpoint[] = [];
     for (const url of urls) {
@@ -84,35 +83,7 @@ export class Endpoints {
     this.#lastFailureByAddress.set(address, ++this.#failureCount);
   }
 
-  isOtherCluster(cluster: ClusterIds): boolean {
-    return areOtherClusters(this.cluster, cluster);
-  }
-
-  /** Whether the latest answers of all configured addresses came from one other cluster with this one's name. */
-  isReplaced(answers: ReadonlyMap<string, ClusterIds>): boolean {
-    const clusters = this.#configured.map(({ address }) => answers.get(address));
-    const isSuccessor = (cluster: ClusterIds | undefined): boolean =>
-      cluster !== undefined && !hasOtherName(this.cluster, cluster) && cluster.instanceId === clusters[0]?.instanceId;
-    return clusters.every(isSuccessor);
-  }
-
-  /** Adds the ids that were unknown so far. Returns false, and adds nothing, if they belong to another cluster. */
-  learn(cluster: ClusterIds): boolean {
-    if (this.isOtherCluster(cluster)) return false;
-    const { clusterId, instanceId } = this.cluster;
-    this.cluster = { clusterId: clusterId || cluster.clusterId, instanceId: instanceId ?? cluster.instanceId };
-    return true;
-  }
-
-  onConnected({ address }: Endpoint, cluster: ClusterIds): void {
-    if (this.isOtherCluster(cluster)) {
-      const problem = `Polder's client now uses another cluster, at ${address}`;
-      const remedy = 'Unless you have restored or replaced the cluster, correct the address and restart this process';
-      process.emitWarning(`${problem}. ${remedy}.`, { code: 'ClusterChanged' });
-      this.cluster = { clusterId: 0n };
-      this.#discovered = [];
-    }
-    this.learn(cluster);
+  onConnected({ address }: Endpoint): void {
     this.hasConnected = true;
     this.#lastFailureByAddress.delete(address);
   }

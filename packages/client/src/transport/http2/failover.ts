@@ -5,14 +5,13 @@ import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { FailureStreak } from '../../recovery/recovery.ts';
 import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
-import { ClientError, type ErrorCode } from '../../support/error.ts';
+import { ClientError } from '../../support/error.ts';
 import type { ConnectionEvent, ConnectOptions, User } from '../remote/connect-options.ts';
-import { classifyFailure } from '../remote/failure.ts';
-import type { ClusterIds } from './cluster-ids.ts';
+import { classifyFailure, summarizeConnectFailures } from '../remote/failure.ts';
 import { dialInTurn, openConnection } from './dialer.ts';
 import type { Endpoint, Endpoints } from './endpoints.ts';
 import type { MemberComparison, MemberComparisonOptions } from './member-comparison.ts';
-import { type MemberConnection, OTHER_CLUSTER } from './member-connection.ts';
+import type { MemberConnection } from './member-connection.ts';
 
 /**
  * How often the member list is refreshed. If all known members are replaced within this time, the client can no longer
@@ -24,14 +23,6 @@ const SMALL_CLUSTER_DISCOVERY_INTERVAL_MS = 1_000;
 const DISCOVERY_TIMEOUT_MS = 2_000;
 /** A member that failed is dialed again after this time, even if another one's name lookup is still pending. */
 const REDIAL_MS = 3_000;
-/**
- * A configured address may lead to another cluster by mistake, or because a backup was restored. So the client accepts
- * that cluster only if its own has not answered for longer than an election takes, or if all configured addresses
- * lead to one successor of the same name.
- */
-const OWN_CLUSTER_WAIT_MS = 3_000;
-
-const CODES_BY_RELEVANCE: readonly ErrorCode[] = ['Unauthenticated', 'NoLeader', 'NotTrusted'];
 
 export interface FailoverOptions {
   readonly endpoints: Endpoints;
@@ -57,8 +48,6 @@ interface Waiter {
 export class Failover {
   /** The last connection error of each member, by address. */
   readonly #failures = new Map<string, ClientError>();
-  /** The other clusters that addresses have led to, in the current round of dials. */
-  readonly #otherClusters = new Map<string, ClusterIds>();
   readonly #options: FailoverOptions;
   readonly #closeController = new AbortController();
   readonly #connections = new Set<MemberConnection>();
@@ -71,15 +60,6 @@ export class Failover {
 
   constructor(options: FailoverOptions) {
     this.#options = options;
-  }
-
-  /** The id of the cluster that the client uses, or 0n if it is unknown. */
-  get clusterId(): bigint {
-    return this.#options.endpoints.cluster.clusterId;
-  }
-
-  get instanceId(): string | undefined {
-    return this.#options.endpoints.cluster.instanceId;
   }
 
   /** The last error of each member, by address. */
@@ -95,9 +75,9 @@ export class Failover {
   /** The failure that best explains why there is no connection. */
   get connectFailure(): ClientError | null {
     // Configured addresses come first. Behind a proxy, the advertised ones may never have been reachable.
-    const failures = this.#options.endpoints.all.flatMap(({ address }) => this.#failures.get(address) ?? []);
-    const byRelevance = CODES_BY_RELEVANCE.map((code) => failures.find((failure) => failure.code === code));
-    return byRelevance.find((failure) => failure !== undefined) ?? failures[0] ?? null;
+    return summarizeConnectFailures(
+      this.#options.endpoints.all.flatMap(({ address }) => this.#failures.get(address) ?? []),
+    );
   }
 
   /** The current connection, or null if none is usable. */
@@ -182,13 +162,10 @@ export class Failover {
   async #reconnect(): Promise<void> {
     if (this.#isReconnecting || this.#closeController.signal.aborted) return;
     this.#isReconnecting = true;
-    const startMs = this.#options.clock.monotonicMs();
     const backoff = new Backoff(this.#options.clock);
     const failures = new FailureStreak(this.#options.clock);
     while (!this.#closeController.signal.aborted) {
-      // This changes only between rounds, so that every address has had its chance, however slow its lookup.
-      const mayChangeCluster = this.#options.clock.monotonicMs() - startMs >= OWN_CLUSTER_WAIT_MS;
-      const connection = await this.#dialAny(mayChangeCluster);
+      const connection = await this.#dialAny();
       this.#abandoned = undefined;
       if (connection !== null) {
         this.#setCurrent(connection);
@@ -208,12 +185,11 @@ export class Failover {
    * Members that report no leader are redialed, because they may elect one at any time. Waiting for an unresponsive
    * member to time out would take seconds, and a short lease could expire meanwhile.
    */
-  #dialAny(mayChangeCluster: boolean): Promise<MemberConnection | null> {
+  #dialAny(): Promise<MemberConnection | null> {
     const { endpoints, clock } = this.#options;
-    this.#otherClusters.clear();
     let winner: MemberConnection | undefined;
     const dial = async (endpoint: Endpoint): Promise<MemberConnection> => {
-      const connection = await this.#dial(endpoint, mayChangeCluster);
+      const connection = await this.#dial(endpoint);
       winner ??= connection;
       if (connection !== winner) connection.close();
       return winner;
@@ -224,17 +200,10 @@ export class Failover {
     return dialInTurn(endpoints.inDialOrder(), dial, clock, shouldRedial).catch(() => null);
   }
 
-  async #dial(endpoint: Endpoint, mayChangeCluster: boolean): Promise<MemberConnection> {
+  async #dial(endpoint: Endpoint): Promise<MemberConnection> {
     const { endpoints } = this.#options;
     try {
       const connection = await this.#open(endpoint, this.#abandoned);
-      if (endpoints.isOtherCluster(connection)) {
-        this.#otherClusters.set(endpoint.address, connection);
-        if (endpoint.isAdvertised || !(mayChangeCluster || endpoints.isReplaced(this.#otherClusters))) {
-          connection.close();
-          throw new GrpcError(GrpcCode.unavailable, OTHER_CLUSTER, { neverSent: true });
-        }
-      }
       this.#failures.delete(endpoint.address);
       return connection;
     } catch (error) {
@@ -249,14 +218,7 @@ export class Failover {
     const { cluster } = this.#options.endpoints;
     const onUnhealthy = (connection: MemberConnection, reason: string): void => this.failOver(connection, reason);
     const onSlowCall = (connection: MemberConnection): void => this.#onSlowCall(connection);
-    const listeners = { onUnhealthy, onSlowCall, acceptsInstance: this.#acceptsInstance.bind(this) };
-    return openConnection(tls, { endpoint, cluster, user, needsLeader, loginFrom, ...listeners });
-  }
-
-  /** A new cluster gets its id with its first commit, which may come after `#dial` has accepted the connection. */
-  #acceptsInstance(connection: MemberConnection, instanceId: string): boolean {
-    if (!this.#connections.has(connection)) return true;
-    return this.#options.endpoints.learn({ clusterId: connection.clusterId, instanceId });
+    return openConnection(tls, { endpoint, cluster, user, needsLeader, loginFrom, onUnhealthy, onSlowCall });
   }
 
   #onSlowCall(connection: MemberConnection): void {
@@ -281,7 +243,7 @@ export class Failover {
     if (this.#closeController.signal.aborted) return connection.close();
     const { endpoints } = this.#options;
     const { endpoint } = connection;
-    endpoints.onConnected(endpoint, connection);
+    endpoints.onConnected(endpoint);
     // A previous connection can still be current here only if it has reached its stream limit.
     this.#current?.retire();
     this.#current = connection;
@@ -303,8 +265,6 @@ export class Failover {
   async #discoverMembers(connection: MemberConnection): Promise<void> {
     const { endpoints, clock, isStatic } = this.#options;
     while (this.#current === connection) {
-      // The client's other connection has moved.
-      if (endpoints.isOtherCluster(connection)) return this.failOver(connection, OTHER_CLUSTER);
       if (isStatic !== true) endpoints.setDiscovered(connection.addresses);
       const isSmall = isStatic !== true && [1, 2].includes(connection.addresses.length);
       const intervalMs = isSmall ? SMALL_CLUSTER_DISCOVERY_INTERVAL_MS : DISCOVERY_INTERVAL_MS;

@@ -1,6 +1,7 @@
 import { hasEtcd } from '@polder/test-support/etcd-process';
 import { startEtcd, startPolder } from '@polder/test-support/proxied-server';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { OwnCluster } from '../remote/own-cluster.ts';
 import { Endpoints } from './endpoints.ts';
 import { MemberConnection } from './member-connection.ts';
 
@@ -17,6 +18,7 @@ describe.for([
     const [endpoint] = new Endpoints([server.proxy.address], false, () => 0).all;
     if (endpoint === undefined) throw new Error('there is no endpoint');
     const connection = await MemberConnection.open({
+      cluster: new OwnCluster(),
       endpoint,
       tls: undefined,
       user: ANN,

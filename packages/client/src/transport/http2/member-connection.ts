@@ -1,4 +1,5 @@
 /** A connection to one member, with its auth token and its health probes. */
+import type { IncomingHttpHeaders } from 'node:http2';
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import {
   AuthenticateRequest,
@@ -8,17 +9,16 @@ import {
   RangeRequest,
   WatchCreateRequest,
   WatchRequest,
-  WatchResponse,
 } from '../../generated/etcdserverpb/rpc.ts';
 import { GrpcClient, runAfterPendingIo } from '../../grpc/client.ts';
-import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import { decodeGrpcMessage, GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { RoundTripEstimator } from '../../support/round-trip-estimator.ts';
 import { PROBE_AFTER_MS } from '../../support/timing.ts';
 import type { Certificates, User } from '../remote/connect-options.ts';
-import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';
+import { classifyFailure, findOtherClusterError, isAuthDisabled } from '../remote/failure.ts';
+import { INSTANCE_HEADER, type OwnCluster } from '../remote/own-cluster.ts';
 import { CallHistory } from './call-history.ts';
-import { addressTo, areOtherClusters, type ClusterIds, INSTANCE_HEADER } from './cluster-ids.ts';
 import type { Endpoint } from './endpoints.ts';
 
 const SLOW_CALL_REPORT_MS = 100;
@@ -30,7 +30,6 @@ const LOGIN_TIMEOUT_MS = 5_000;
 const REQUIRE_LEADER_METADATA = { hasleader: 'true' };
 const EMPTY_BYTES = new Uint8Array(0);
 const FIRST_KEY = new Uint8Array([0]);
-export const OTHER_CLUSTER = 'it belongs to another cluster';
 
 type Metadata = Readonly<Record<string, string>>;
 
@@ -45,8 +44,7 @@ export interface MemberCallOptions {
 
 export interface DialOptions {
   readonly endpoint: Endpoint;
-  /** The cluster that the client uses, if it is known. A login that another cluster refuses proves nothing. */
-  readonly cluster?: ClusterIds;
+  readonly cluster: OwnCluster;
   /** `{}` trusts Node's CAs, and undefined disables TLS. */
   readonly tls: Certificates | undefined;
   readonly user: User | undefined;
@@ -55,12 +53,10 @@ export interface DialOptions {
   /** Replaces the login and the health probe, for a service that works without a leader. `probe` throws a GrpcError. */
   readonly leaderless?: {
     readonly metadata: Metadata;
-    probe(grpc: GrpcClient, timeoutMs: number, member: MemberConnection): Promise<void>;
+    probe(grpc: GrpcClient, timeoutMs: number): Promise<void>;
   };
   /** Called when the member has no leader or is unresponsive. */
   readonly onUnhealthy: (connection: MemberConnection, reason: string) => void;
-  /** Called when a response is the first to carry an `instanceId`. If it returns false, that response is discarded. */
-  readonly acceptsInstance?: (connection: MemberConnection, instanceId: string) => boolean;
   /** Called repeatedly while a slow call waits for its response. */
   readonly onSlowCall?: (connection: MemberConnection) => void;
   /** The connection whose token is used. Tokens are valid at every member, and a login is expensive. */
@@ -75,13 +71,12 @@ function findClusterId(response: Uint8Array): Uint8Array | undefined {
   return response.subarray(3, end + 1);
 }
 
-export class MemberConnection implements ClusterIds {
+export class MemberConnection {
   readonly endpoint: Endpoint;
   /** The cluster's client addresses. */
   addresses: readonly string[] = [];
   /** How long it took to open this connection, with the name lookup and the login. */
   openingMs = 0;
-  instanceId: string | undefined;
   readonly reportsSending = true;
   readonly history = new CallHistory();
   readonly #grpc: GrpcClient;
@@ -89,7 +84,7 @@ export class MemberConnection implements ClusterIds {
   readonly #anonymousMetadata: Metadata;
   /** Measured with member lists, which a member returns without asking its peers. */
   readonly #roundTrips = new RoundTripEstimator();
-  /** From the first response. It stays encoded, because every later response is compared with it. */
+  /** The own cluster's id, once a response has carried it. It stays encoded, because every response is compared with it. */
   #encodedClusterId: Uint8Array | undefined;
   #login: Promise<Metadata> | null = null;
   #healthCheck: Promise<string | null> | null = null;
@@ -104,21 +99,24 @@ export class MemberConnection implements ClusterIds {
     this.#anonymousMetadata =
       options.leaderless?.metadata ?? (options.needsLeader === false ? {} : REQUIRE_LEADER_METADATA);
     if (options.loginFrom !== undefined) this.#login = options.loginFrom.#login;
-    grpc.checkHeaders = (headers) => this.#checkInstance(headers[INSTANCE_HEADER] as string | undefined);
+    grpc.common = options.cluster;
+    grpc.checkHeaders = (headers) => this.#checkHeaders(headers);
     grpc.unref();
   }
 
   /** Connects, logs in, and checks that the member has a leader. Throws a GrpcError. */
   static async open(dialOptions: DialOptions): Promise<MemberConnection> {
-    const { endpoint, cluster = { clusterId: 0n }, tls, leaderless } = dialOptions;
+    const { endpoint, user, tls, leaderless } = dialOptions;
     const startMs = performance.now();
     const connection = new MemberConnection(
       await GrpcClient.connect(endpoint.host, endpoint.port, CONNECT_TIMEOUT_MS, tls),
       dialOptions,
     );
     try {
-      if (!leaderless && endpoint.isAdvertised) await connection.#checkCluster(cluster);
-      const isAnonymous = !leaderless && dialOptions.user === undefined;
+      if (!leaderless && (endpoint.isAdvertised || user !== undefined))
+        await connection.#checkCluster(CONNECT_TIMEOUT_MS);
+      connection.#login ??= connection.#logIn();
+      const isAnonymous = !leaderless && user === undefined;
       await Promise.all([
         connection.refreshMembers(CONNECT_TIMEOUT_MS),
         // etcd serves its member list without authentication.
@@ -128,9 +126,10 @@ export class MemberConnection implements ClusterIds {
       return connection;
     } catch (cause) {
       const error = connection.#explain(cause);
-      const isRefused = error instanceof GrpcError && classifyFailure(error).code === 'Unauthenticated';
+      const code = error instanceof GrpcError ? classifyFailure(error).code : null;
       try {
-        if (isRefused && cluster.clusterId !== 0n) await connection.#checkCluster(cluster);
+        // These errors end the client's loops, so they count only if they come from its own cluster.
+        if (code === 'Unauthenticated' || code === 'Misused') await connection.#checkCluster(CONNECT_TIMEOUT_MS);
       } finally {
         connection.close();
       }
@@ -138,9 +137,8 @@ export class MemberConnection implements ClusterIds {
     }
   }
 
-  /** The cluster's id, or 0n if no response has carried it yet. */
-  get clusterId(): bigint {
-    return this.#encodedClusterId === undefined ? 0n : BigInt(new BinaryReader(this.#encodedClusterId).uint64());
+  get isPolder(): boolean {
+    return this.#options.cluster.isPolder;
   }
 
   get isUsable(): boolean {
@@ -218,23 +216,29 @@ export class MemberConnection implements ClusterIds {
   /** An HTTP/2 proxy chooses a backend for each request, so any response may come from another cluster. */
   #checkResponder(response: Uint8Array): void {
     const id = findClusterId(response);
-    this.#encodedClusterId ??= id && Uint8Array.from(id);
     if (id === undefined || id.every((byte, index) => byte === this.#encodedClusterId?.[index])) return;
-    throw this.#onOtherResponder();
+    const clusterId = BigInt(new BinaryReader(id).uint64());
+    const error = this.#options.cluster.checkResponder(this.endpoint.address, { clusterId });
+    if (error !== undefined) throw this.#onOtherCluster(error);
+    this.#encodedClusterId = Uint8Array.from(id);
   }
 
-  #checkInstance(instanceId: string | undefined): GrpcError | undefined {
-    if (instanceId === undefined || instanceId === this.instanceId) return undefined;
-    if (this.instanceId !== undefined || this.#options.acceptsInstance?.(this, instanceId) === false)
-      return this.#onOtherResponder();
-    this.instanceId = instanceId;
-    this.#grpc.commonMetadata = addressTo(this);
-    return undefined;
+  /** A member leaves its `instanceId` out of the response to a request that names it. */
+  #checkHeaders({
+    [INSTANCE_HEADER]: instanceId,
+    'grpc-message': message,
+  }: IncomingHttpHeaders): GrpcError | undefined {
+    if (instanceId === undefined && message === undefined) return undefined;
+    const { address } = this.endpoint;
+    const error =
+      findOtherClusterError(address, decodeGrpcMessage(String(message))) ??
+      this.#options.cluster.checkResponder(address, { instanceId: instanceId as string | undefined });
+    return error && this.#onOtherCluster(error);
   }
 
-  #onOtherResponder(): GrpcError {
-    this.#options.onUnhealthy(this, OTHER_CLUSTER);
-    return new GrpcError(GrpcCode.unavailable, OTHER_CLUSTER);
+  #onOtherCluster(error: GrpcError): GrpcError {
+    this.#options.onUnhealthy(this, error.message);
+    return error;
   }
 
   /** Servers blame the token for a certificate whose user is unknown. Without a login, no token can be stale. */
@@ -255,7 +259,10 @@ export class MemberConnection implements ClusterIds {
       throw new GrpcError(GrpcCode.unavailable, 'the server accepts no more streams', { neverSent: true });
     }
     try {
-      yield* this.#grpc.stream(method, message, { signal, metadata });
+      for await (const response of this.#grpc.stream(method, message, { signal, metadata })) {
+        this.#checkResponder(response);
+        yield response;
+      }
     } finally {
       this.#closeIfDrained();
     }
@@ -271,7 +278,7 @@ export class MemberConnection implements ClusterIds {
    * leader.
    */
   async refreshMembers(timeoutMs: number, isRetry = false): Promise<void> {
-    if (this.#options.leaderless) return this.#options.leaderless.probe(this.#grpc, timeoutMs, this);
+    if (this.#options.leaderless) return this.#options.leaderless.probe(this.#grpc, timeoutMs);
     try {
       const request = MemberListRequest.encode({ linearizable: false }).finish();
       const metadata = await this.#getAuthMetadata();
@@ -294,32 +301,33 @@ export class MemberConnection implements ClusterIds {
   }
 
   /**
-   * Throws unless the member belongs to `cluster`. The check must not log in, because that could reveal
-   * the password to a server of another cluster. Instead it opens a watch: the response carries the cluster id even if
-   * the watch is rejected.
+   * Throws if the client knows its cluster, and the member does not show that it belongs to it. The check must not log
+   * in, because that could reveal the password to another cluster. Instead it opens a watch: the response carries the
+   * cluster id even if the watch is rejected.
    */
-  async #checkCluster(cluster: ClusterIds): Promise<void> {
+  async #checkCluster(timeoutMs: number): Promise<void> {
+    if (!this.#options.cluster.isKnown) return;
     const value = { ...WatchCreateRequest.decode(EMPTY_BYTES), key: FIRST_KEY };
     const request = WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish();
     const timeoutController = new AbortController();
-    const timer = setTimeout(() => runAfterPendingIo(() => timeoutController.abort()), CONNECT_TIMEOUT_MS);
+    const timer = setTimeout(() => runAfterPendingIo(() => timeoutController.abort()), timeoutMs);
     let [reason, cause]: [string, unknown] = ['it does not say which cluster it belongs to', undefined];
     try {
       for await (const response of this.#grpc.stream('/etcdserverpb.Watch/Watch', request, {
         signal: timeoutController.signal,
-        metadata: addressTo(cluster),
       })) {
-        const isNamesake = WatchResponse.decode(response).header?.clusterId === cluster.clusterId;
-        if (isNamesake && !areOtherClusters(this, cluster)) return;
-        reason = OTHER_CLUSTER;
+        this.#checkResponder(response);
+        // etcd's own proxy leaves the id out. Only a configured address can lead to it.
+        if (this.#encodedClusterId !== undefined || !this.endpoint.isAdvertised) return;
         break;
       }
     } catch (error) {
+      if (error instanceof GrpcError && classifyFailure(error).code === 'NoLeader') throw error;
       [reason, cause] = [(error as Error).message, error];
     } finally {
       clearTimeout(timer);
     }
-    // Always report UNAVAILABLE. Another cluster's status code could falsely suggest that the credentials are invalid.
+    // Report UNAVAILABLE. Another cluster's status code could falsely suggest that the credentials are invalid.
     throw new GrpcError(GrpcCode.unavailable, reason, { neverSent: true, cause });
   }
 
@@ -386,8 +394,18 @@ export class MemberConnection implements ClusterIds {
   }
 
   #getAuthMetadata(): Promise<Metadata> {
-    this.#login ??= this.#logIn();
+    this.#login ??= this.#logInAgain();
     return this.#login;
+  }
+
+  /** The token may have been rejected because a proxy now leads to another cluster. */
+  async #logInAgain(): Promise<Metadata> {
+    if (this.#options.leaderless) return this.#anonymousMetadata;
+    await this.#checkCluster(LOGIN_TIMEOUT_MS).catch((error: unknown) => {
+      this.#login = null;
+      throw error;
+    });
+    return this.#logIn();
   }
 
   async #logIn(): Promise<Metadata> {
@@ -397,6 +415,7 @@ export class MemberConnection implements ClusterIds {
     const callOptions = { timeoutMs: LOGIN_TIMEOUT_MS, metadata: this.#anonymousMetadata };
     try {
       const response = await this.#grpc.call('/etcdserverpb.Auth/Authenticate', request, callOptions);
+      this.#checkResponder(response);
       return { ...this.#anonymousMetadata, token: AuthenticateResponse.decode(response).token };
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;

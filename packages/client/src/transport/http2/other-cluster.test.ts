@@ -1,4 +1,4 @@
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { connectBasicStore } from '../../connect/connect.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { type Clock, systemClock } from '../../support/clock.ts';
@@ -12,26 +12,23 @@ const NAMESAKE_IDS = { clusterId: 1n, instanceId: 'b' };
 
 /**
  * Connects to two addresses, of which the second belongs to another cluster. With `isAdvertised`, the client gets that
- * one from the member list. Time passes only by `advance`.
+ * one from the member list.
  */
 async function connectToTwoClusters(otherIds: object, isAdvertised = false) {
   const [own, other] = [await ScriptedServer.start(), await ScriptedServer.start()];
   Object.assign(own, OWN_IDS, { addresses: isAdvertised ? [other.address] : [] });
   Object.assign(other, otherIds, { revision: 99 });
-  let nowMs = 0;
   const clock: Clock = {
     ...systemClock,
     random: () => 0,
-    monotonicMs: () => nowMs,
-    sleep: (ms, ...more) => systemClock.sleep(Math.min(ms, 250), ...more),
+    sleep: (ms, ...more) => systemClock.sleep(Math.min(ms, 50), ...more),
   };
-  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
   const options = { ...LONG_TIMEOUT, user: { name: 'ann', password: 'secret' } };
   other.remainingNoLeaderErrors = Infinity;
   const store = await connectBasicStore(isAdvertised ? [own.address] : [own.address, other.address], options, clock);
   other.remainingNoLeaderErrors = 0;
+  other.passwords.length = 0;
   onTestFinished(async () => {
-    warn.mockRestore();
     await store.close();
     await Promise.all([own.close(), other.close()]);
   });
@@ -42,37 +39,35 @@ async function connectToTwoClusters(otherIds: object, isAdvertised = false) {
     await expect.poll(() => other.connectionCount, { timeout: 20_000 }).toBeGreaterThan(connectionCount + 1);
   };
   const readRevision = async () => (await store.get('a', LONG_TIMEOUT)).revision;
-  const listWarnings = () => warn.mock.calls.map(([, options]) => options?.code);
-  return { store, own, other, loseLeader, readRevision, listWarnings, advance: (ms: number) => (nowMs += ms) };
+  return { store, own, other, loseLeader, readRevision };
 }
 
 describe.each([
   ['another name', { clusterId: 2n ** 63n }],
   ['the same name', NAMESAKE_IDS],
 ])('a client beside a cluster of %s', (_, otherIds) => {
-  it('waits for an election in its own cluster, although an address leads to another', async () => {
-    const { own, loseLeader, readRevision, listWarnings } = await connectToTwoClusters(otherIds);
-    await loseLeader();
-    const revision = readRevision();
-    own.remainingNoLeaderErrors = 0;
-    expect([await revision, listWarnings()]).toEqual([own.revision, []]);
-  });
+  it.each([
+    ['configured', false],
+    ['advertised', true],
+  ])(
+    'waits for its own cluster, and sends no password to the other at an address that is %s',
+    async (_, isAdvertised) => {
+      const { own, other, loseLeader, readRevision } = await connectToTwoClusters(otherIds, isAdvertised);
+      await loseLeader();
+      const revision = readRevision();
+      await loseLeader();
+      own.remainingNoLeaderErrors = 0;
+      expect([await revision, other.passwords]).toEqual([own.revision, []]);
+    },
+  );
 
-  it('moves to another cluster if its own stays away, as after a restore, and warns', async () => {
-    const { other, loseLeader, readRevision, listWarnings, advance } = await connectToTwoClusters(otherIds);
+  it('names the other cluster and the remedy in the errors of calls, and in the status', async () => {
+    const { store, other, loseLeader } = await connectToTwoClusters(otherIds);
     await loseLeader();
-    advance(3_000);
-    expect([await readRevision(), listWarnings()]).toEqual([other.revision, ['ClusterChanged']]);
-  });
-
-  it('keeps trying if another cluster refuses its login', async () => {
-    const { own, other, loseLeader, readRevision } = await connectToTwoClusters(otherIds);
-    other.loginError = REFUSAL;
-    await loseLeader();
-    const revision = readRevision();
-    await loseLeader();
-    own.remainingNoLeaderErrors = 0;
-    expect(await revision).toBe(own.revision);
+    const text = expect.stringMatching(`${other.address} leads to another cluster \\(.+\\).*connect again`);
+    await expect(store.put('a', 'b', { timeout: 1 })).rejects.toMatchObject({ outcome: 'notApplied', message: text });
+    expect(await store.status(LONG_TIMEOUT)).toContainEqual({ endpoint: other.address, problem: text });
+    expect(other.writeCount).toBe(0);
   });
 
   it('fails if its own cluster refuses its login', async () => {
@@ -82,10 +77,16 @@ describe.each([
     await expect(readRevision()).rejects.toMatchObject({ code: 'Unauthenticated' });
   });
 
-  it('warns if the cluster behind an open connection changes, as behind a proxy', async () => {
-    const { own, listWarnings, advance } = await connectToTwoClusters(otherIds);
-    Object.assign(own, otherIds);
-    await expect.poll(() => (advance(1_000), listWarnings()), { timeout: 20_000 }).toEqual(['ClusterChanged']);
+  it('does not log in again when a proxy has led its token to the other cluster', async () => {
+    const { own, readRevision } = await connectToTwoClusters(otherIds);
+    const { connectionCount } = own;
+    const readError = new GrpcError(GrpcCode.unauthenticated, 'etcdserver: invalid auth token');
+    Object.assign(own, otherIds, { readError, passwords: [] });
+    const revision = readRevision();
+    await expect.poll(() => own.connectionCount, { timeout: 20_000 }).toBeGreaterThan(connectionCount + 1);
+    expect(own.passwords).toEqual([]);
+    Object.assign(own, OWN_IDS, { readError: null });
+    expect(await revision).toBe(own.revision);
   });
 
   it('passes on no response of another cluster, which a proxy may choose for any request', async () => {
@@ -98,31 +99,15 @@ describe.each([
     Object.assign(own, OWN_IDS, { revision });
     expect((await read).revision).toBe(revision);
   });
-
-  it('never uses an advertised address of that cluster, and sends it no password', async () => {
-    const { own, other, loseLeader, readRevision, listWarnings, advance } = await connectToTwoClusters(otherIds, true);
-    await loseLeader();
-    advance(60_000);
-    const revision = readRevision();
-    await loseLeader();
-    own.remainingNoLeaderErrors = 0;
-    expect([await revision, listWarnings(), other.passwords]).toEqual([own.revision, [], []]);
-  });
-});
-
-it('a client moves at once, and warns, if all its addresses lead to one new cluster of the same name', async () => {
-  const { own, other, readRevision, listWarnings } = await connectToTwoClusters(NAMESAKE_IDS);
-  Object.assign(own, NAMESAKE_IDS, { revision: other.revision });
-  expect([await readRevision(), listWarnings()]).toEqual([other.revision, ['ClusterChanged']]);
 });
 
 it('a member without a random id counts as the own cluster, and leaves the known id in place', async () => {
-  const { own, other, loseLeader, readRevision, listWarnings } = await connectToTwoClusters({});
+  const { own, other, loseLeader, readRevision } = await connectToTwoClusters({});
   own.remainingNoLeaderErrors = Infinity;
   await expect.poll(readRevision, { timeout: 20_000 }).toBe(other.revision);
   Object.assign(other, NAMESAKE_IDS);
   const revision = readRevision();
   await loseLeader();
   own.remainingNoLeaderErrors = 0;
-  expect([await revision, listWarnings()]).toEqual([own.revision, []]);
+  expect(await revision).toBe(own.revision);
 });

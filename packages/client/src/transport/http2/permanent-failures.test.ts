@@ -66,7 +66,7 @@ test('a watch fails instead of reconnecting if the server rejects it as invalid'
 
 test('an error names the configured address, even if an advertised one has failed first', async () => {
   const endpoints = new Endpoints([server.address], false, Math.random);
-  endpoints.learn({ clusterId: 1n });
+  endpoints.cluster.checkResponder('', { clusterId: 1n });
   endpoints.setDiscovered(['http://advertised.test:1']);
   endpoints.preferredAddress = 'advertised.test:1';
   const tls = vi.fn().mockRejectedValue('configured').mockRejectedValueOnce('advertised');

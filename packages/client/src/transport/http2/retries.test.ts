@@ -25,7 +25,6 @@ function createSender(respond: (request: Uint8Array) => Promise<Uint8Array>, clo
   };
   const connections: Connections = {
     usableConnection: connection,
-    clusterId: 1n,
     connectFailure: null,
     getConnection: async () => connection,
     failOver: () => void counts.failovers++,

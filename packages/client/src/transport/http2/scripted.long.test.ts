@@ -171,7 +171,7 @@ it('sends no password to an advertised address that belongs to another cluster',
   const client = await connectBasicStore([first.address], { ...LONG_TIMEOUT, user }, fastClock);
   const statuses = await client.status();
   expect(statuses.find(({ endpoint }) => endpoint === foreign.address)).toMatchObject({
-    problem: 'it belongs to another cluster',
+    problem: expect.stringContaining('leads to another cluster (id 2)'),
   });
   await first.close();
   await client.get('a', LONG_TIMEOUT);

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { type CallOptions, GrpcClient, runAfterPendingIo } from '../../grpc/client.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { systemClock } from '../../support/clock.ts';
+import { OwnCluster } from '../remote/own-cluster.ts';
 import { type Endpoint, Endpoints } from './endpoints.ts';
 import { grantLease } from './leases.ts';
 import { MemberConnection } from './member-connection.ts';
@@ -51,7 +52,13 @@ async function openSlowConnection(serviceMs: number, lookupMs = 0) {
   });
   const endpoint = new Endpoints(['127.0.0.1:1'], false, () => 0).all[0] as Endpoint;
   const failOver = vi.fn();
-  const opening = MemberConnection.open({ endpoint, tls: undefined, user: undefined, onUnhealthy: failOver });
+  const opening = MemberConnection.open({
+    endpoint,
+    cluster: new OwnCluster(),
+    tls: undefined,
+    user: undefined,
+    onUnhealthy: failOver,
+  });
   await vi.advanceTimersByTimeAsync(2 * ROUND_TRIP_MS);
   return { connection: await opening, failOver };
 }

@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { GrpcCode } from '../../grpc/status.ts';
 import type { User } from '../remote/connect-options.ts';
+import { OwnCluster } from '../remote/own-cluster.ts';
 import { Gateway } from './gateway.ts';
 
 const USER = { name: 'ann', password: 'secret' };
@@ -15,7 +16,7 @@ async function startGateway(respond: (request: IncomingMessage, response: Server
   const server = createServer((request, response) => void respond(request.resume(), response));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
-  return new Gateway(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, user);
+  return new Gateway(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, user, new OwnCluster());
 }
 
 const write = (gateway: Gateway, timeoutMs = 60_000) =>
@@ -68,4 +69,35 @@ test('a stream joins lines across chunks, and drops a last line that is incomple
     if (lines.push(Buffer.from(line).toString()) === 1) endResponse();
   }
   expect(lines).toEqual(['one', 'two']);
+});
+
+const answerAs = (clusterId: number) => `{"header":{"cluster_id":"${clusterId}"},"token":"t"}`;
+
+test('a response of another cluster fails its call, and its stream', async () => {
+  let clusterId = 1;
+  const gateway = await startGateway((_, response) => response.end(`${answerAs(clusterId)}\n`));
+  await write(gateway);
+  clusterId = 2;
+  await expect(write(gateway)).rejects.toMatchObject({ message: expect.stringContaining('(id 2)'), neverSent: false });
+  const stream = gateway.stream('/etcdserverpb.Watch/Watch', EMPTY, new AbortController().signal);
+  await expect(stream.next()).rejects.toThrow('leads to another cluster');
+});
+
+test.each([
+  ['tells its status', 200],
+  ['answers only a watch without a login', 403],
+])('another cluster that %s gets no token in a probe, and no password', async (_, statusCode) => {
+  let clusterId = 1;
+  const secrets: unknown[] = [];
+  const gateway = await startGateway(({ url = '', headers }, response) => {
+    if (clusterId === 2 && (url.startsWith(LOGIN) || headers.authorization)) secrets.push(url);
+    response.writeHead(url.includes('/status') ? statusCode : 200).end(`${answerAs(clusterId)}\n`);
+  }, USER);
+  await gateway.checkHealth(60_000);
+  await gateway.checkHealth(60_000);
+  clusterId = 2;
+  await expect(gateway.checkHealth(60_000)).rejects.toThrow('leads to another cluster');
+  gateway.invalidateToken();
+  await expect(write(gateway)).rejects.toMatchObject({ neverSent: true });
+  expect(secrets).toEqual([]);
 });

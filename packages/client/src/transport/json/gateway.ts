@@ -6,7 +6,8 @@ import { type SocketAddress, toSocketAddress } from '../../support/socket-addres
 import type { MemberCallOptions } from '../http2/member-connection.ts';
 import type { User } from '../remote/connect-options.ts';
 import type { Connection } from '../remote/connections.ts';
-import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';
+import { classifyFailure, findOtherClusterError, isAuthDisabled } from '../remote/failure.ts';
+import { INSTANCE_HEADER, OtherClusterError, type OwnCluster } from '../remote/own-cluster.ts';
 import { decodeJson, encodeJson } from './json.ts';
 
 const PROBE_TIMEOUT_MS = 2_000;
@@ -15,6 +16,9 @@ const LOGIN_TIMEOUT_MS = 5_000;
 const PROBE_INTERVAL_MS = 10_000;
 const FIRST_KEY = new Uint8Array([0]);
 const NEWLINE = 10;
+/** Every response begins with its header, whose first field is the cluster's id. So this many bytes contain the id. */
+const CLUSTER_ID_BYTES = 128;
+const TEXT_DECODER = new TextDecoder();
 
 type Headers = Readonly<Record<string, string>>;
 
@@ -27,12 +31,18 @@ export class Gateway implements Connection {
    */
   isUnreachable = false;
   readonly #user: User | undefined;
+  readonly #cluster: OwnCluster;
   #authHeaders: Promise<Headers> | null = null;
 
-  constructor(url: string, user: User | undefined) {
+  constructor(url: string, user: User | undefined, cluster: OwnCluster) {
     this.url = url;
     this.endpoint = toSocketAddress(new URL(url));
     this.#user = user;
+    this.#cluster = cluster;
+  }
+
+  get isPolder(): boolean {
+    return this.#cluster.isPolder;
   }
 
   async call(method: string, message: Uint8Array, { timeoutMs, signal }: MemberCallOptions, isRead: boolean) {
@@ -62,8 +72,7 @@ export class Gateway implements Connection {
       PROBE_INTERVAL_MS,
     );
     try {
-      const response = await this.#fetch(toGatewayPath(method), message, headers, streamController.signal);
-      if (response.body !== null) yield* readLines(response.body.getReader());
+      yield* this.#fetchLines(toGatewayPath(method), message, headers, streamController.signal);
     } catch (error) {
       if (signal.aborted) return;
       throw this.#toGrpcError(error);
@@ -80,6 +89,8 @@ export class Gateway implements Connection {
 
   /** Throws a GrpcError unless the member has a leader and accepts the user's credentials. */
   async checkHealth(timeoutMs = PROBE_TIMEOUT_MS): Promise<void> {
+    // The URL may lead elsewhere than at the last login. A new login makes this check itself.
+    if (this.#authHeaders !== null) await this.#checkCluster(timeoutMs);
     try {
       await this.call('/etcdserverpb.KV/Range', encodeJson({ key: FIRST_KEY, countOnly: true }), { timeoutMs }, true);
     } catch (error) {
@@ -88,15 +99,52 @@ export class Gateway implements Connection {
     }
   }
 
+  /**
+   * Throws if the client knows its cluster, and the member does not show that it belongs to it. Sends no credentials.
+   * The status comes first, because a proxy may buffer a watch. But only a watch is answered for everybody by every etcd.
+   */
+  async #checkCluster(timeoutMs: number): Promise<void> {
+    if (!this.#cluster.isKnown) return;
+    const deadline = AbortSignal.timeout(timeoutMs);
+    const checkController = new LinkedController(deadline);
+    const readFirstLine = (path: string, request: object) =>
+      this.#fetchLines(path, encodeJson(request), {}, checkController.signal).next();
+    try {
+      await this.#post('maintenance/status', encodeJson({}), {}, { timeoutMs, headersTimeoutMs: timeoutMs }).catch(
+        (error) => {
+          if (error instanceof OtherClusterError) throw error;
+          return readFirstLine('watch', { createRequest: { key: FIRST_KEY } });
+        },
+      );
+    } catch (cause) {
+      // Another cluster's status code could falsely suggest that the credentials are invalid.
+      throw new GrpcError(GrpcCode.unavailable, this.#toGrpcError(cause).message, { neverSent: true, cause });
+    } finally {
+      checkController.release();
+      checkController.abort();
+    }
+  }
+
+  /** `fetch` may reach another server with any request. */
+  #checkResponder({ headers }: Response, body: Uint8Array): Uint8Array {
+    const [, id = 0] = /"cluster_id":\s*"(\d+)"/.exec(TEXT_DECODER.decode(body.subarray(0, CLUSTER_ID_BYTES))) ?? [];
+    const ids = { clusterId: BigInt(id), instanceId: headers.get(INSTANCE_HEADER) ?? undefined };
+    const error = this.#cluster.checkResponder(this.url, ids);
+    if (error === undefined) return body;
+    this.isUnreachable = true;
+    throw error;
+  }
+
   #getAuthHeaders(): Promise<Headers> {
     this.#authHeaders ??= this.#logIn();
     return this.#authHeaders;
   }
 
   async #logIn(): Promise<Headers> {
-    if (this.#user === undefined) return {};
     const limits = { timeoutMs: LOGIN_TIMEOUT_MS, headersTimeoutMs: LOGIN_TIMEOUT_MS };
     try {
+      await this.#checkCluster(LOGIN_TIMEOUT_MS);
+      if (this.#user === undefined) return {};
       const { name, password } = this.#user;
       const body = await this.#post('auth/authenticate', encodeJson({ name, password }), {}, limits);
       return { authorization: String(decodeJson(body)['token']) };
@@ -131,7 +179,7 @@ export class Gateway implements Connection {
     try {
       const response = await this.#fetch(path, message, headers, requestController.signal);
       clearTimeout(headersTimer);
-      return new Uint8Array(await response.arrayBuffer());
+      return this.#checkResponder(response, new Uint8Array(await response.arrayBuffer()));
     } catch (error) {
       throw this.#toGrpcError(error);
     } finally {
@@ -141,9 +189,17 @@ export class Gateway implements Connection {
     }
   }
 
+  async *#fetchLines(path: string, message: Uint8Array, headers: Headers, signal: AbortSignal) {
+    const response = await this.#fetch(path, message, headers, signal);
+    if (response.body === null) return;
+    for await (const line of readLines(response.body.getReader())) yield this.#checkResponder(response, line);
+  }
+
   async #fetch(path: string, message: Uint8Array, headers: Headers, signal: AbortSignal): Promise<Response> {
     const body = message as Uint8Array<ArrayBuffer>;
-    const response = await fetch(`${this.url}/v3/${path}`, {
+    // A header would need the consent of each server and proxy in a CORS preflight.
+    const query = this.#cluster.isKnown ? `?${new URLSearchParams(this.#cluster.metadata)}` : '';
+    const response = await fetch(`${this.url}/v3/${path}${query}`, {
       method: 'POST',
       body,
       headers,
@@ -152,7 +208,7 @@ export class Gateway implements Connection {
     });
     if (response.ok) return response;
     const rejection = parseErrorBody(await response.text());
-    if (rejection !== null) throw rejection;
+    if (rejection !== null) throw findOtherClusterError(this.url, rejection.message) ?? rejection;
     this.isUnreachable = true;
     throw new GrpcError(GrpcCode.unavailable, `${this.url} responded with status ${response.status}`);
   }

@@ -2,11 +2,12 @@
 import type { ClientError } from '../../support/error.ts';
 import type { MemberCallOptions } from '../http2/member-connection.ts';
 
+/** A response of another cluster than the client's own fails its call or stream with an `OtherClusterError`. */
 export interface Connection {
   /** The member's address, if it has one, for tracing. */
   readonly endpoint?: { readonly host: string; readonly port: number };
-  /** The random id of the member's cluster, if it is known. */
-  readonly instanceId?: string | undefined;
+  /** Whether the member is known to be Polder's. */
+  readonly isPolder?: boolean;
   /** Whether `call` calls its option `onSent`. */
   readonly reportsSending?: boolean;
   /** Sends a unary request. A read (`isRead`) is safe to retry, so it fails fast if the member looks unhealthy. */
@@ -20,10 +21,6 @@ export interface Connection {
 export interface Connections {
   /** The current connection, or null if none is usable. */
   readonly usableConnection: Connection | null;
-  /** The cluster id of the newest connection, or 0n if it is unknown. */
-  readonly clusterId: bigint;
-  /** The random id of that cluster, if it is known. */
-  readonly instanceId?: string | undefined;
   /** Why the last attempts to connect failed. */
   readonly connectFailure: ClientError | null;
   /** Waits for a connection. If `signal` is aborted first, rejects with the abort reason. */

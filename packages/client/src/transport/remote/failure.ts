@@ -6,7 +6,8 @@
  */
 
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
-import { type ClientError, type ErrorCode, misuseError } from '../../support/error.ts';
+import { ClientError, type ErrorCode, misuseError } from '../../support/error.ts';
+import { OtherClusterError } from './own-cluster.ts';
 
 /** What may make a retry of the request succeed. */
 type Remedy = 'none' | 'newLogin' | 'otherMember' | 'laterAttempt';
@@ -48,6 +49,8 @@ const INVALID_REQUEST_CODES: readonly number[] = [
   GrpcCode.unimplemented,
 ];
 
+const CONNECT_CODES_BY_RELEVANCE: readonly ErrorCode[] = ['Unauthenticated', 'NoLeader', 'NotTrusted'];
+
 export function classifyFailure(error: GrpcError): Failure {
   const { code, message: text, neverSent } = error;
   if (neverSent) return { code: 'NoAnswer', isRejected: true, remedy: 'otherMember', text };
@@ -75,6 +78,25 @@ export function unknownAsNoAnswer(code: ErrorCode): ErrorCode {
 /** Whether a login failed only because the cluster has authentication disabled. */
 export function isAuthDisabled({ message }: GrpcError): boolean {
   return message.includes('authentication is not enabled');
+}
+
+/** Returns the error for a member's refusal of a request that names another cluster, if `message` is one. */
+export function findOtherClusterError(address: string, message: string): OtherClusterError | undefined {
+  const match = /meant for another cluster(?: than (.*))?/.exec(message);
+  return match === null ? undefined : new OtherClusterError(address, match[1] ?? '', true);
+}
+
+function isCausedByOtherCluster(error: unknown): boolean {
+  return error instanceof OtherClusterError || (error instanceof Error && isCausedByOtherCluster(error.cause));
+}
+
+/** Returns the failure that best explains why no address gives a connection. It names another cluster that has answered. */
+export function summarizeConnectFailures(failures: readonly ClientError[]): ClientError | null {
+  const byRelevance = CONNECT_CODES_BY_RELEVANCE.map((code) => failures.find((failure) => failure.code === code));
+  const best = byRelevance.find((failure) => failure !== undefined) ?? failures[0] ?? null;
+  const other = failures.find(isCausedByOtherCluster);
+  if (best === null || other === undefined || other === best) return best;
+  return new ClientError(best.code, best.outcome, `${best.message}; ${other.message}`, { cause: best.cause });
 }
 
 /** Converts a server's reason for cancelling a watch to an error. The reason comes without a status code. */

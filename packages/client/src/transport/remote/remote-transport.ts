@@ -17,15 +17,7 @@ import { storeClosedError } from '../../support/error.ts';
 import { RequestSender } from './calls.ts';
 import type { Connections } from './connections.ts';
 import { watchChanges } from './watch.ts';
-import {
-  METHODS,
-  type MessageCodecs,
-  requestToWire,
-  responseFromWire,
-  revisionRequest,
-  type StorePosition,
-  toStorePosition,
-} from './wire.ts';
+import { METHODS, type MessageCodecs, requestToWire, responseFromWire, revisionOf, revisionRequest } from './wire.ts';
 
 export interface RemoteTransportOptions {
   readonly clock: Clock;
@@ -42,7 +34,7 @@ export abstract class RemoteTransport implements Transport {
   readonly #options: RemoteTransportOptions;
   readonly #closeController = new AbortController();
   /** A scheduled request for the current revision. All watches opened before it is sent share its result. */
-  #pendingRevisionRead: Promise<StorePosition> | null = null;
+  #pendingRevisionRead: Promise<number> | null = null;
 
   constructor(options: RemoteTransportOptions) {
     this.#options = options;
@@ -77,8 +69,7 @@ export abstract class RemoteTransport implements Transport {
       signal,
       isBackground = false,
     } = options;
-    const { clusterId } = this.#options.unaryConnections;
-    const watchOptions = { range, prefixBytes, from, clusterId, includePrevious: previous, signal, isBackground };
+    const watchOptions = { range, prefixBytes, from, includePrevious: previous, signal, isBackground };
     return watchChanges({
       ...this.#options,
       ...watchOptions,
@@ -98,7 +89,7 @@ export abstract class RemoteTransport implements Transport {
    * Reads the revision at which a watch starts. Watches opened together share one request, which uses the first watch's
    * key. If that request fails, for example for lack of permission, each watch retries with its own key.
    */
-  #currentPosition(range: KeyRange): Promise<StorePosition> {
+  #currentPosition(range: KeyRange): Promise<number> {
     this.#pendingRevisionRead ??= Promise.resolve().then(() => {
       this.#pendingRevisionRead = null;
       return this.#readPosition(range);
@@ -108,14 +99,14 @@ export abstract class RemoteTransport implements Transport {
     return position;
   }
 
-  async #readPosition(range: KeyRange): Promise<StorePosition> {
+  async #readPosition(range: KeyRange): Promise<number> {
     const { encode, decode } = this.#options.codecs.Range;
     const request = encode(revisionRequest(range));
     const backoff = new Backoff(this.#options.clock);
     const failures = new FailureStreak(this.#options.clock);
     for (;;) {
       try {
-        return toStorePosition(
+        return revisionOf(
           decode(await this.sender.call('read', '/etcdserverpb.KV/Range', request, { timeout: MAX_TIMER_MS })),
         );
       } catch (error) {

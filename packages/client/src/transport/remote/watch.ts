@@ -17,7 +17,7 @@ import { LinkedController } from '../../support/linked-controller.ts';
 import { MAX_LOGINS } from './calls.ts';
 import type { Connection, Connections } from './connections.ts';
 import { classifyOrRethrow, watchCancelError } from './failure.ts';
-import { type MessageCodecs, revisionOf, revisionRequest, type StorePosition } from './wire.ts';
+import { type MessageCodecs, revisionOf, revisionRequest } from './wire.ts';
 
 const REVISION_READ_TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 1_000 };
@@ -32,12 +32,10 @@ export interface WatchParameters {
   readonly streamConnections: Connections;
   readonly clock: Clock;
   /**
-   * Either the first revision to report, or the result of a linearizable read. In the second case, the watch starts
-   * after the read's revision.
+   * Either the first revision to report, or the revision of a linearizable read. In the second case, the watch starts
+   * after that revision.
    */
-  readonly from: number | Promise<StorePosition>;
-  /** The id of the cluster that a numeric `from` refers to, or 0n if it is unknown. */
-  readonly clusterId: bigint;
+  readonly from: number | Promise<number>;
   /** Whether each change includes the key's previous entry. */
   readonly includePrevious: boolean;
   readonly signal: AbortSignal | undefined;
@@ -81,8 +79,6 @@ class Watch {
   readonly #stopSignal: AbortSignal;
   /** All changes before this revision were reported. */
   #nextRevision = 1;
-  #clusterId: bigint;
-  #instanceId: string | undefined;
   readonly #backoff: Backoff;
   readonly #failures: FailureStreak;
   /**
@@ -100,16 +96,13 @@ class Watch {
     this.#stopSignal = stopSignal;
     this.#backoff = new Backoff(parameters.clock, BACKOFF);
     this.#failures = new FailureStreak(parameters.clock);
-    this.#clusterId = parameters.clusterId;
-    this.#instanceId = parameters.streamConnections.instanceId;
     this.#overlapRevisions = parameters.canStartAtCompaction === true ? 0 : 1;
     this.#isStartVerified = typeof parameters.from !== 'number';
   }
 
-  async *changes(from: number | StorePosition): AsyncGenerator<Change, void, void> {
+  async *changes(from: number): AsyncGenerator<Change, void, void> {
     const { streamConnections } = this.#parameters;
-    if (typeof from === 'number') this.#nextRevision = from;
-    else [this.#nextRevision, this.#clusterId] = [from.revision + 1, from.clusterId];
+    this.#nextRevision = typeof this.#parameters.from === 'number' ? from : from + 1;
     while (!this.#stopSignal.aborted) {
       const connection = await streamConnections.getConnection(this.#stopSignal);
       try {
@@ -144,18 +137,9 @@ class Watch {
     const { codecs, range } = this.#parameters;
     const request = codecs.Range.encode(revisionRequest(range));
     const response = codecs.Range.decode(await connection.call('/etcdserverpb.KV/Range', request, limits, true));
-    this.#checkCluster(connection, response.header?.clusterId);
     const revision = revisionOf(response);
     if (revision >= this.#nextRevision - 1) return;
     const text = `The store went back to revision ${revision}, but the watch had reached ${this.#nextRevision - 1}. It was restored.`;
-    throw new ClientError('Reset', 'notApplied', `${text} Read the current state, and watch from there.`);
-  }
-
-  #checkCluster({ instanceId }: Connection, id = 0n): void {
-    if (this.#clusterId === 0n) this.#clusterId = id;
-    this.#instanceId ??= instanceId;
-    if (id === this.#clusterId && (instanceId === undefined || instanceId === this.#instanceId)) return;
-    const text = 'The member belongs to a different cluster than before, or to one that was restored from a backup.';
     throw new ClientError('Reset', 'notApplied', `${text} Read the current state, and watch from there.`);
   }
 
@@ -163,7 +147,6 @@ class Watch {
     for await (const bytes of connection.stream('/etcdserverpb.Watch/Watch', this.#encodeRequest(), this.#stopSignal)) {
       const response = this.#parameters.codecs.Watch.decode(bytes);
       if (response.canceled) this.#throwCanceled(response);
-      this.#checkCluster(connection, response.header?.clusterId);
       this.#failures.reset();
       this.#authFailures = 0;
       if (response.created) continue;

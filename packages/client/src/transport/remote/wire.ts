@@ -183,16 +183,6 @@ function collectRanges({ response }: ResponseOp): readonly RangeResponse[] {
   return response?.$case === 'responseRange' ? [response.value] : [];
 }
 
-/** A point in the history of a cluster. */
-export interface StorePosition {
-  readonly clusterId: bigint;
-  readonly revision: number;
-}
-
-export function toStorePosition(response: Partial<WithHeader>): StorePosition {
-  return { clusterId: response.header?.clusterId ?? 0n, revision: revisionOf(response) };
-}
-
 export function revisionOf({ header }: Partial<WithHeader>): number {
   return Number(header?.revision ?? 0n);
 }

@@ -1,57 +1,69 @@
-/** Tells a cluster from others of its name, by the random id that its members share. */
-import type { IncomingHttpHeaders } from 'node:http';
+/** Tells a cluster from others: by the id of its name, and from namesakes by the random id that its members share. */
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { isFinalRandomId, toRandomId } from '@polder/core/internal';
 import { encodeHeaders } from './http2/hpack.ts';
 
-const HEADER = 'polder-cluster-instance';
+export const INSTANCE_HEADER = 'polder-cluster-instance';
+const ID_HEADER = 'polder-cluster-id';
 
 export const RESPONSE_FIELDS = { ':status': 200, 'content-type': 'application/grpc' } as const;
 export const RESPONSE_HEADERS = encodeHeaders(RESPONSE_FIELDS);
-export const OTHER_CLUSTER = new GrpcError(GrpcCode.unavailable, 'the request is meant for another cluster');
+
+/** A request's gRPC metadata, or the query of its URL. */
+type RequestFields = Readonly<Record<string, unknown>>;
 
 interface Instance {
-  readonly clusterId: number;
-  /** The id as in the header, even if it is still tentative. */
+  readonly advertisedId: number;
+  /** The random id as in the header, even if it is still tentative. */
   readonly text: string | undefined;
+  readonly finalText: string | undefined;
   readonly responseHeaders: typeof RESPONSE_HEADERS;
 }
 
 export class ClusterInstance {
-  readonly #getClusterId: () => number;
+  readonly #clusterId: string;
+  readonly #getAdvertisedId: () => number;
   #latest = describe(0);
 
-  /** `getClusterId` returns the id that the member sends to its peers. */
-  constructor(getClusterId: () => number) {
-    this.#getClusterId = getClusterId;
+  /** `clusterId` is the id in etcd's responses. `getAdvertisedId` returns the id that the member sends to its peers. */
+  constructor(clusterId: bigint, getAdvertisedId: () => number) {
+    this.#clusterId = clusterId.toString(16);
+    this.#getAdvertisedId = getAdvertisedId;
+  }
+
+  /** The random id that clients are told, once it is final. */
+  get finalId(): string | undefined {
+    return this.#current.finalText;
   }
 
   /**
-   * The registers serve before the id is final, and after a restore even before there is one. So a tentative id counts
-   * too, and a member without any belongs to no cluster that a client could name.
+   * Returns the error for a request that names another cluster. The registers serve before the random id is final, and
+   * after a restore even before there is one. So a tentative id counts too, and a member without any matches none.
    */
-  isMeantForAnother({ [HEADER]: wanted }: IncomingHttpHeaders): boolean {
-    if (wanted === undefined) return false;
-    const { clusterId, text } = this.#current;
-    return clusterId === 0 || (text !== undefined && wanted !== text);
+  findRefusal({ [INSTANCE_HEADER]: instance, [ID_HEADER]: id = this.#clusterId }: RequestFields): GrpcError | null {
+    if (id === this.#clusterId && (instance === undefined || instance === this.#current.text)) return null;
+    const { text } = this.#current;
+    const ownIds = `id ${this.#clusterId}${text === undefined ? '' : `, instance ${text}`}`;
+    return new GrpcError(GrpcCode.unavailable, `the request is meant for another cluster than ${ownIds}`);
   }
 
   /** A client that names the id is not told it again, because the header would add a third to a small response. */
-  getResponseHeaders(request: IncomingHttpHeaders): typeof RESPONSE_HEADERS {
+  getResponseHeaders(request: RequestFields): typeof RESPONSE_HEADERS {
     const { text, responseHeaders } = this.#current;
-    return request[HEADER] === text ? RESPONSE_HEADERS : responseHeaders;
+    return request[INSTANCE_HEADER] === text ? RESPONSE_HEADERS : responseHeaders;
   }
 
   get #current(): Instance {
-    const clusterId = this.#getClusterId();
-    if (clusterId !== this.#latest.clusterId) this.#latest = describe(clusterId);
+    const advertisedId = this.#getAdvertisedId();
+    if (advertisedId !== this.#latest.advertisedId) this.#latest = describe(advertisedId);
     return this.#latest;
   }
 }
 
-function describe(clusterId: number): Instance {
-  const text = toRandomId(clusterId)?.toString(16);
-  const isSent = text !== undefined && isFinalRandomId(clusterId);
-  const responseHeaders = isSent ? encodeHeaders({ ...RESPONSE_FIELDS, [HEADER]: text }) : RESPONSE_HEADERS;
-  return { clusterId, text, responseHeaders };
+function describe(advertisedId: number): Instance {
+  const text = toRandomId(advertisedId)?.toString(16);
+  const finalText = isFinalRandomId(advertisedId) ? text : undefined;
+  const responseHeaders =
+    finalText === undefined ? RESPONSE_HEADERS : encodeHeaders({ ...RESPONSE_FIELDS, [INSTANCE_HEADER]: finalText });
+  return { advertisedId, text, finalText, responseHeaders };
 }

@@ -29,6 +29,10 @@ export function requestPath({ url = '/' }: HttpRequest): string {
   return url.split('?', 1)[0] as string;
 }
 
+export function requestQuery({ url = '/' }: HttpRequest): URLSearchParams {
+  return new URLSearchParams(url.split('?')[1]);
+}
+
 /** Long responses are written in chunks of this size, so that a stalled client is noticed. */
 const CHUNK_BYTES = 64 * 1024;
 const CONTINUE = encodeHeaders({ ':status': 100 });

@@ -1,9 +1,10 @@
 /** The JSON gateway: etcd's API at the paths of grpc-gateway. It is loaded lazily, because few members need it. */
 import { GrpcCode } from '@polder/client/grpc/status';
+import { type ClusterInstance, INSTANCE_HEADER } from '../../grpc/cluster-instance.ts';
 import type { GrpcMeter, GrpcMethods } from '../../grpc/server.ts';
 import type { FindScheduler } from '../../scheduling.ts';
 import { send } from '../bodies.ts';
-import type { HttpRequest, HttpResponse } from '../exchange.ts';
+import { type HttpRequest, type HttpResponse, requestQuery } from '../exchange.ts';
 import { JsonCall } from './call.ts';
 import { createJsonCodec } from './messages.ts';
 import { findMethod } from './paths.ts';
@@ -18,19 +19,29 @@ export interface GatewayContext {
   /** Size limit of a gRPC message. */
   readonly maxMessageBytes: number;
   readonly findScheduler?: FindScheduler;
+  readonly clusterInstance?: ClusterInstance | undefined;
 }
 
 export async function serveGateway(
   path: string,
   request: HttpRequest,
   response: HttpResponse,
-  { methods, meter, onBug, maxMessageBytes, findScheduler }: GatewayContext,
+  { methods, meter, onBug, maxMessageBytes, findScheduler, clusterInstance }: GatewayContext,
 ): Promise<void> {
   const name = findMethod(path);
   if (name === undefined) return send(response, 404, 'text/plain', 'Not Found\n');
   if (request.method !== 'POST') return send(response, 405, 'text/plain', 'Method Not Allowed\n');
   const method = methods.get(name);
   if (method === undefined) return sendError(response, 501, GrpcCode.unimplemented, `unknown method ${name}`);
+  const refusal = clusterInstance?.findRefusal(Object.fromEntries(requestQuery(request)));
+  if (refusal) {
+    request.resume();
+    return sendError(response, 503, refusal.code, refusal.message);
+  }
+  if (clusterInstance?.finalId !== undefined) {
+    response.setHeader(INSTANCE_HEADER, clusterInstance.finalId);
+    response.setHeader('access-control-expose-headers', INSTANCE_HEADER);
+  }
   await new JsonCall(request, response, {
     path: name,
     codec: createJsonCodec(name),
