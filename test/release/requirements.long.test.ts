@@ -82,13 +82,7 @@ test.each(["replicatedSqlite({ dataDirectory: 'db' })", "restoreSqlite({ dataDir
     const code = `const { getBuiltinModule } = process;
       process.getBuiltinModule = (name) => (name === 'node:sqlite' ? undefined : getBuiltinModule(name));
       await (await import('@polder/server/sqlite')).${call}`;
-    expect(errorOf(code)).toMatch(/^UnsupportedNode .*Node 22\.13/);
+    expect(errorOf(code)).toMatch(/^UnsupportedNode .*Node 24\.21/);
     expect(readdirSync(project)).toEqual(['node_modules']);
   },
 );
-
-test.each(['drizzle', 'kysely'])('%s(db) asks for a newer Node before its first query', (adapter) => {
-  const code = `delete process.getBuiltinModule('node:sqlite').StatementSync.prototype.setReturnArrays;
-    (await import('@polder/server/sqlite/${adapter}')).${adapter}({ migrateFolder() {} })`;
-  expect(errorOf(code, root)).toMatch(/^UnsupportedNode .*Node 22\.16/);
-});

@@ -7,7 +7,7 @@ import { closeSync, fsync, openSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
 import { ByteReader, ByteWriter, PolderError, SessionTable } from '@polder/core';
-import { getSqliteCode, isInTransaction, openDatabase, quoteName, SQLITE } from '../sql/database.ts';
+import { getSqliteCode, openDatabase, quoteName, SQLITE } from '../sql/database.ts';
 import { digestToName, hashSql } from '../sql/internal-tables.ts';
 import { Reader } from '../sql/reader.ts';
 import { readCallId } from '../write/call.ts';
@@ -85,13 +85,13 @@ export class LegacyDatabase {
     const reader = new ByteReader(command);
     const hasEffect =
       reader.u8() === MIGRATE_COMMAND_TYPE ? this.#migrate(reader, index) : this.#applyPart(reader, index);
-    if (isInTransaction(this.#database)) this.#uncommittedCommands.push([command, index]);
+    if (this.#database.isTransaction) this.#uncommittedCommands.push([command, index]);
     else this.#replayUncommitted();
     return hasEffect;
   }
 
   #begin(): void {
-    if (!isInTransaction(this.#database)) this.#database.exec('begin immediate');
+    if (!this.#database.isTransaction) this.#database.exec('begin immediate');
   }
 
   #replayUncommitted(): void {
@@ -164,7 +164,7 @@ export class LegacyDatabase {
     } catch (error) {
       if (getSqliteCode(error) === SQLITE.full || getSqliteCode(error) === SQLITE.ioError) throw error;
     }
-    if (isInTransaction(this.#database))
+    if (this.#database.isTransaction)
       this.#database.exec(hasSucceeded ? 'release attempt' : 'rollback to attempt; release attempt');
     return hasSucceeded;
   }

@@ -3,7 +3,7 @@
  * transaction: nothing is replicated until it ends, and the shadow is restored after a failure.
  */
 import type { DatabaseSync } from 'node:sqlite';
-import { isInTransaction, openDatabase, openShadowDatabase, quoteName } from '../sql/database.ts';
+import { openDatabase, openShadowDatabase, quoteName } from '../sql/database.ts';
 import { executeStatement } from '../sql/execute.ts';
 import {
   createInternalTables,
@@ -77,7 +77,7 @@ export class MigrationSession {
     this.#affectedTables.onStatement(text);
     if (this.#firstControl !== null) return;
     this.#firstControl = parseTransactionControl(leadingWords(text, 5));
-    if (this.#firstControl === 'commit' && !isInTransaction(this.#database)) this.#database.exec('begin');
+    if (this.#firstControl === 'commit' && !this.#database.isTransaction) this.#database.exec('begin');
   }
 
   /**
@@ -85,8 +85,8 @@ export class MigrationSession {
    * did not already have. The messages are fragments: the caller prefixes them with "The migration NAME failed".
    */
   check(originalPath: string): void {
-    if (this.#firstControl === 'commit' && isInTransaction(this.#database)) this.#database.exec('commit');
-    if (isInTransaction(this.#database)) {
+    if (this.#firstControl === 'commit' && this.#database.isTransaction) this.#database.exec('commit');
+    if (this.#database.isTransaction) {
       throw Object.assign(new Error('it begins a transaction, and does not commit it. Add COMMIT.'), {
         code: 'MigrationRefused',
       });

@@ -45,12 +45,9 @@ function plainDrizzle(database: DatabaseSync) {
   return proxy(
     async (query, values: SQLInputValue[], method) => {
       const statement = database.prepare(query);
-      // Node 22.13 cannot return rows as arrays, so a subquery gives the columns distinct names.
-      const statementWithUniqueColumns = query.startsWith('select')
-        ? database.prepare(`select * from (${query})`)
-        : statement;
       if (method === 'run') return { rows: [], changes: statement.run(...values).changes };
-      const rows = statementWithUniqueColumns.all(...values).map((row) => Object.values(row));
+      statement.setReturnArrays(true);
+      const rows = statement.all(...values) as unknown as unknown[][];
       return { rows: method === 'get' ? (rows[0] as unknown[]) : rows };
     },
     // Without a batch callback, the driver ignores part of its configuration.

@@ -26,7 +26,6 @@ import type { CallOptions } from '../../host/calls.ts';
 import type { MigrateOptions, ReplicatedSqlite, Sql, Transaction, TransactionOptions } from '../index.ts';
 import { DRIZZLE_TABLE } from '../migrations/folder-plan.ts';
 import { MIGRATE_FOLDER, RUN_TRANSACTION } from '../replicated-sqlite.ts';
-import { requireColumnSupport } from '../sql/requirements.ts';
 import { decodeValue, encodeValue } from '../write/call.ts';
 import { assertOutsideTransaction } from '../write/nesting.ts';
 import { Attempt } from './drizzle-attempt.ts';
@@ -146,7 +145,6 @@ export function drizzle<Tables extends Schema = Record<string, never>>(
   checkArgument(DATABASE_VALIDATOR, db, 'db');
   checkArgument(OPTIONS_VALIDATOR, options, 'options');
   options = withTimeoutMs(options);
-  requireColumnSupport('The Drizzle adapter');
   return new ReplicatedDrizzle(db, options);
 }
 

@@ -17,7 +17,7 @@ import { assertOwnHistory } from '../migrations/second-history.ts';
 import { MIGRATE_LIST, RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { quoteName } from '../sql/database.ts';
 import { hasTable } from '../sql/internal-tables.ts';
-import { requireColumnSupport, requireOrm } from '../sql/requirements.ts';
+import { requireOrm } from '../sql/requirements.ts';
 import { clusterExecutor, DATABASE_VALIDATOR, type Executor } from './executor.ts';
 import { CallbackDialect, ClusterDialect, NestedDialect } from './kysely-dialect.ts';
 import { bufferStreams, type Callback, redirectTransactions } from './kysely-patches.ts';
@@ -121,7 +121,6 @@ export function kysely<Tables>(db: ReplicatedSqlite, options: KyselyOptions = {}
   checkArgument(DATABASE_VALIDATOR, db, 'db');
   checkArgument(OPTIONS_VALIDATOR, options, 'options');
   options = withTimeoutMs(options);
-  requireColumnSupport('The Kysely adapter');
   return new ReplicatedKysely(db, options);
 }
 

@@ -25,15 +25,8 @@ it('binds every kind of binary value as a blob', () => {
   }
 });
 
-it('stores text with a NUL character only if this Node reads it back', () => {
-  const { sql, database } = connect();
-  const value = 'admin\0x';
-  const isReadable = database.prepare('select ? as value').get(value)?.['value'] === value;
-  const insert = () => sql.prepare('insert into items values (:value)').run({ value });
-  database.exec('begin');
-  if (isReadable) insert();
-  else expect(insert).toThrow(expect.objectContaining({ code: 'UnsupportedNode' }));
-  expect(sql.prepare('select value from items').all()).toEqual(isReadable ? [{ value }] : []);
+it('reads back text with a NUL character', () => {
+  expect(connect().sql.prepare('select ? as value').get('admin\0x')).toEqual({ value: 'admin\0x' });
 });
 
 it('counts the changes of a statement with RETURNING', () => {

@@ -1,12 +1,9 @@
 /** Gives user callbacks access to a connection while they run, and enforces which statements they may execute. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { asError } from '../../base/errors.ts';
-import { isInTransaction } from './database.ts';
 import { prepareCounterReset } from './internal-tables.ts';
 import { lateStatementError, returnedEarlyError } from './misuse.ts';
-import { detectNodeDefects } from './node-defects.ts';
 import { toBindings } from './parameters.ts';
-import { requireColumnSupport } from './requirements.ts';
 import { checkStatement, type SqlContext, type StatementKind } from './rules.ts';
 import { assertSingleStatement, splitStatements } from './tokens.ts';
 import type { Sql, Statement, StatementOptions } from './types.ts';
@@ -30,10 +27,7 @@ export class Connection {
     this.resetCounters = context === 'transaction' ? prepareCounterReset(database) : null;
   }
 
-  /**
-   * Clears the statement cache. This is needed after a schema change, because Node 22 caches a statement's column
-   * count.
-   */
+  /** Must be called after a schema change, because a statement describes its old columns until it runs again. */
   clearCache(): void {
     for (const cache of this.#caches) cache.clear();
   }
@@ -55,7 +49,7 @@ export class Connection {
   compile(text: string, { readBigInts = false, returnArrays = false }: PrepareOptions): StatementSync {
     const statement = this.database.prepare(text);
     statement.setReadBigInts(readBigInts);
-    if (returnArrays) withColumnSupport(statement).setReturnArrays(true);
+    statement.setReturnArrays(returnArrays);
     return statement;
   }
 }
@@ -104,8 +98,8 @@ export class ConnectionScope {
     return {
       get: (...values) => this.#runInScope(() => this.#adaptRow(statement.get(...toBindings(text, values)))),
       all: (...values) => this.#runInScope(() => this.#adaptRows(statement.all(...toBindings(text, values)))),
-      run: (...values) => this.#runInScope(() => this.#run(statement, toBindings(text, values))),
-      columns: () => this.#runInScope(() => withColumnSupport(statement).columns()),
+      run: (...values) => this.#runInScope(() => statement.run(...toBindings(text, values))),
+      columns: () => this.#runInScope(() => statement.columns()),
       // Compile a separate statement, because another use of the cached statement would reset the iterator.
       iterate: (...values) =>
         this.#runInScope(() => this.#iterate(this.#connection.compile(text, options), toBindings(text, values))),
@@ -124,13 +118,6 @@ export class ConnectionScope {
   #adaptRows<Row>(rows: Row[]): Row[] {
     for (const row of rows) this.#adaptRow(row);
     return rows;
-  }
-
-  #run(statement: StatementSync, values: []): ReturnType<Statement['run']> {
-    const result = statement.run(...values);
-    if (!detectNodeDefects().miscountsChanges) return result;
-    const readBigInts = typeof result.changes === 'bigint';
-    return { ...result, ...(this.#prepare('select changes() as changes', { readBigInts }).get() as object) };
   }
 
   #iterate(statement: StatementSync, values: []): Iterable<unknown> {
@@ -159,7 +146,7 @@ export class ConnectionScope {
       return action();
     } catch (error) {
       const { context, database } = this.#connection;
-      if (context === 'transaction' && !isInTransaction(database)) this.rollbackError = asError(error);
+      if (context === 'transaction' && !database.isTransaction) this.rollbackError = asError(error);
       throw error;
     }
   }
@@ -170,9 +157,4 @@ export class ConnectionScope {
     this.#iterators.clear();
     if (this.statementKinds.has('schema')) this.#connection.clearCache();
   }
-}
-
-function withColumnSupport(statement: StatementSync): StatementSync {
-  requireColumnSupport('Using returnArrays, columns(), db.execute or db.batch');
-  return statement;
 }

@@ -36,17 +36,6 @@ export function openShadowDatabase(path: string, options: DatabaseSyncOptions = 
   }
 }
 
-/** Whether a transaction is open. Has a fallback for Node before 22.16, which lacks `isTransaction`. */
-export function isInTransaction(database: DatabaseSync): boolean {
-  if (typeof database.isTransaction === 'boolean') return database.isTransaction;
-  try {
-    database.exec('begin; rollback');
-    return false;
-  } catch {
-    return true;
-  }
-}
-
 /** Returns the primary result code, or null if the error is not SQLite's. */
 export function getSqliteCode(error: unknown): number | null {
   const errcode = (error as { errcode?: unknown } | null | undefined)?.errcode;

@@ -1,5 +1,4 @@
 /** Compares a statement's values with its parameters, because `node:sqlite` binds NULL for those that are missing. */
-import { adaptBindings, detectNodeDefects } from './node-defects.ts';
 import { tokenize } from './tokens.ts';
 
 const MAX_CACHED_STATEMENTS = 1_000;
@@ -21,7 +20,7 @@ const warnedTexts = new Set<string>();
 
 /** Returns the arguments for `node:sqlite`, and warns once for each statement that lacks a value. */
 export function toBindings(text: string, values: readonly unknown[]): [] {
-  const bindings = adaptBindings(values);
+  const bindings = values;
   const [first] = bindings;
   const named = Object(first) === first && !ArrayBuffer.isView(first) ? (first as object) : null;
   const { anonymousCount, maxNumber, names } = findParameters(text);
@@ -46,7 +45,6 @@ export function toBindings(text: string, values: readonly unknown[]): [] {
 
 /** Returns the parameter whose value is `undefined`, unless Node refuses that itself. */
 function findUndefined(bindings: readonly unknown[], named: object | null): string | undefined {
-  if (!detectNodeDefects().bindsUndefined) return undefined;
   const index = bindings.indexOf(undefined);
   if (index >= 0) return `number ${named === null ? index + 1 : index}`;
   return Object.entries(named ?? {}).find(([, value]) => value === undefined)?.[0];
@@ -69,4 +67,8 @@ function findParameters(text: string): Parameters {
   if (parametersByText.size >= MAX_CACHED_STATEMENTS) parametersByText.clear();
   parametersByText.set(text, parameters);
   return parameters;
+}
+
+export function isNamedParameters(value: unknown): value is object {
+  return Object.prototype.toString.call(value) === '[object Object]';
 }

@@ -1,18 +1,16 @@
 /** What replicated SQLite and its adapters need beyond the package's manifest. */
 import { createRequire } from 'node:module';
-import { checkNodeVersion, checkPeerVersion, type PeerPackage } from '@polder/core/internal';
+import { PolderError } from '@polder/core';
+import { checkPeerVersion, type PeerPackage } from '@polder/core/internal';
 import { rejectIfSimulated } from '../../base/simulator.ts';
+import { findNodeDefect } from './node-defects.ts';
 
 export function requireNodeSqlite(): void {
   rejectIfSimulated('Replicated SQLite', 'Test your SQL on plain `node:sqlite`, which the simulator supports');
-  const hasApi = process.getBuiltinModule('node:sqlite') !== undefined;
-  checkNodeVersion(hasApi, 'Replicated SQLite', '22.13', process.version);
-}
-
-/** Requires statements that can describe their columns, and return rows as arrays. */
-export function requireColumnSupport(feature: string): void {
-  const hasApi = typeof process.getBuiltinModule('node:sqlite')?.StatementSync.prototype.setReturnArrays === 'function';
-  checkNodeVersion(hasApi, feature, '22.16', process.version);
+  const defect = findNodeDefect();
+  if (defect === null) return;
+  const problem = `Replicated SQLite cannot run on Node ${process.version}, which ${defect}`;
+  throw new PolderError('UnsupportedNode', `${problem}. Update to Node 24.21 or a later 24, or to Node 26.8 or newer.`);
 }
 
 export function requireOrm(orm: PeerPackage): void {

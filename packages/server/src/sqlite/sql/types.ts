@@ -13,7 +13,7 @@ export interface Statement<Result = Row> {
   all(...values: Bindings): Result[];
   iterate(...values: Bindings): Iterable<Result>;
   run(...values: Bindings): { readonly changes: number | bigint; readonly lastInsertRowid: number | bigint };
-  /** Describes the columns of the result. Needs Node 22.16. */
+  /** Describes the columns of the result. */
   columns(): StatementColumnMetadata[];
 }
 
@@ -27,7 +27,7 @@ export interface StatementOptions {
  * once the callback has finished.
  */
 export interface Sql {
-  /** With `returnArrays`, rows are arrays, so columns with the same name stay distinct. Needs Node 22.16. */
+  /** With `returnArrays`, rows are arrays, so columns with the same name stay distinct. */
   prepare(text: string, options: StatementOptions & { readonly returnArrays: true }): Statement<SQLOutputValue[]>;
   /** Prepares one statement. Each string is compiled once, however often it is prepared. */
   prepare(text: string, options?: StatementOptions): Statement;

@@ -9,8 +9,7 @@ import { MigrationSession } from '../migrations/session.ts';
 import { DEFAULT_PAGE_SIZE } from '../pages/format.ts';
 import { openDatabase, openShadowDatabase } from '../sql/database.ts';
 import type { MigrationRecord } from '../sql/internal-tables.ts';
-import { isNamedParameters } from '../sql/node-defects.ts';
-import { NO_NAMED_VALUES, toBindings } from '../sql/parameters.ts';
+import { isNamedParameters, NO_NAMED_VALUES, toBindings } from '../sql/parameters.ts';
 import type { BoundStatement, Row, StatementResult } from '../sql/types.ts';
 
 /** VACUUM compiles the schema again, in which another library may have accepted "text" as a string. */

@@ -6,7 +6,7 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { OperationError } from '../../base/errors.ts';
 import { isThenable } from '../../embed/state-machine/callbacks.ts';
 import { Connection, ConnectionScope } from '../sql/connection.ts';
-import { getSqliteCode, isCorruption, isInTransaction, SQLITE } from '../sql/database.ts';
+import { getSqliteCode, isCorruption, SQLITE } from '../sql/database.ts';
 import { toErrorFields } from '../sql/error-fields.ts';
 import { deserializeError } from '../sql/errors.ts';
 import {
@@ -105,7 +105,7 @@ export class TransactionRunner {
 
   #rollBack(scope: ConnectionScope, error: unknown): RunResult {
     scope.end();
-    if (isInTransaction(this.database)) this.database.exec('rollback');
+    if (this.database.isTransaction) this.database.exec('rollback');
     this.isTainted ||= scope.statementKinds.has('setting');
     const fields = toErrorFields(error);
     this.hasStorageError = isCorruption(fields) || getSqliteCode(fields) === SQLITE.ioError;
