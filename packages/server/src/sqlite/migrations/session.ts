@@ -56,6 +56,8 @@ export class MigrationSession {
           .slice(0, EXCERPT_LENGTH);
         throw Object.assign(error as Error, { message: `${(error as Error).message}, in ${JSON.stringify(excerpt)}` });
       }
+      // A script has no values. This check comes second, because invalid SQL can look like a parameter.
+      toBindings(text, []);
     }
   }
 

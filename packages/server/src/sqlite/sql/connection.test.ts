@@ -1,4 +1,4 @@
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { Connection, ConnectionScope } from './connection.ts';
 import { openDatabase } from './database.ts';
 
@@ -43,27 +43,10 @@ it("never reports the previous caller's rowid or change count", () => {
   expect(call('create table others (id)')).toEqual({ changes: 0, lastInsertRowid: 0 });
 });
 
-it.each([[[]], [{}], [new Map()], [new Date()], [Promise.resolve()], [() => 1]])(
+it.each([[[1]], [new Map()], [new Date()], [Promise.resolve()], [() => 1]])(
   'rejects the leading value %s, which would shift the others',
   (value) => {
     const statement = connect().sql.prepare('select ?, ?');
     expect(() => statement.get(value as never, 1)).toThrow('cannot be bound');
   },
 );
-
-it.each<[string, unknown[], number]>([
-  ['select ? as a, ?', [1], 1],
-  ['select @id, :fullName', [{ id: 1 }], 1],
-  ['select $id', [], 1],
-  ['select @id, $fullName, ?', [{ id: null, $fullName: 'a' }, 1], 0],
-  ["select '?', 1 as a$b, ? -- :c", [1], 0],
-  ['select 1', [[]], 0],
-])('%s with %j warns %i times of a missing parameter', (text, values, count) => {
-  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-  for (let run = 0; run < 2; run++)
-    connect()
-      .sql.prepare(text)
-      .get(...(values as []));
-  expect(warn).toHaveBeenCalledTimes(count);
-  warn.mockRestore();
-});

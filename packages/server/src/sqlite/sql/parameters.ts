@@ -1,74 +1,80 @@
 /** Compares a statement's values with its parameters, because `node:sqlite` binds NULL for those that are missing. */
+import { OperationError } from '../../base/errors.ts';
 import { tokenize } from './tokens.ts';
 
 const MAX_CACHED_STATEMENTS = 1_000;
-const MAX_WARNINGS = 100;
+/** The forms of https://www.sqlite.org/lang_expr.html#varparam. */
+const PARAMETER = /\?\d*|[:@$#][\w$\u0080-\uffff](?:[\w$\u0080-\uffff]|::)*(?:\([^\s)]*\))?/y;
 
 /** As a first argument, this keeps Node from taking an object among the values for the named parameters. */
 export const NO_NAMED_VALUES = Object.freeze({});
 
-interface Parameters {
-  readonly anonymousCount: number;
-  /** The highest N of any `?N`. These take their values by position or by name. */
-  readonly maxNumber: number;
-  /** The names, with their prefix. */
-  readonly names: readonly string[];
+interface Parameter {
+  /** As in the statement, such as `?`, `?2` or `:city`. */
+  readonly name: string;
+  /** The index of its positional value, or null if it takes a value only by name. */
+  readonly position: number | null;
 }
 
-const parametersByText = new Map<string, Parameters>();
-const warnedTexts = new Set<string>();
+const parametersByText = new Map<string, readonly Parameter[]>();
 
-/** Returns the arguments for `node:sqlite`, and warns once for each statement that lacks a value. */
+/** Returns the arguments for `node:sqlite`. Throws `MissingParameter` if a parameter has no value, or `undefined`. */
 export function toBindings(text: string, values: readonly unknown[]): [] {
-  const bindings = values;
-  const [first] = bindings;
-  const named = Object(first) === first && !ArrayBuffer.isView(first) ? (first as object) : null;
-  const { anonymousCount, maxNumber, names } = findParameters(text);
-  const positionalCount = bindings.length - Number(named !== null);
-  const hasNames = named !== null && Object.keys(named).length > 0;
-  const isShort = positionalCount < Math.max(anonymousCount, hasNames ? 0 : maxNumber);
-  // A leading Date, array or promise was meant as a value. Node would shift the others, but rejects it in this place.
-  if (named !== null && values[0] !== NO_NAMED_VALUES && !hasNames && (isShort || named instanceof Date))
-    return [NO_NAMED_VALUES, ...bindings] as unknown as [];
-  const isGiven = (name: string): boolean =>
-    hasNames && (Object.hasOwn(named, name.slice(1)) || Object.hasOwn(named, name));
-  const missing = isShort
-    ? `number ${positionalCount + 1}`
-    : (names.find((name) => !isGiven(name)) ?? findUndefined(bindings, named));
-  if (missing !== undefined && !warnedTexts.has(text) && warnedTexts.size < MAX_WARNINGS) {
-    warnedTexts.add(text);
-    const message = `The parameter ${missing} has no value, and is NULL. Pass null if you mean that. The statement: ${text}`;
-    process.emitWarning(message, { code: 'MissingParameter' });
+  const bindings = isNamedValues(values[0]) ? values : [NO_NAMED_VALUES, ...values];
+  const named = bindings[0] as Readonly<Record<string, unknown>>;
+  const isGiven = (key: string): boolean =>
+    Object.prototype.propertyIsEnumerable.call(named, key) && named[key] !== undefined;
+  for (const { name, position } of findParameters(text)) {
+    const isPositional = position !== null && position + 1 < bindings.length;
+    if (isPositional ? bindings[position + 1] !== undefined : isGiven(name.slice(1)) || isGiven(name)) continue;
+    const problem = `The parameter ${name === '?' ? `number ${Number(position) + 1}` : name} is missing or undefined`;
+    const message = `${problem}. Pass a value, or null for NULL. The statement: ${text}`;
+    throw new OperationError('MissingParameter', 'notApplied', message);
   }
   return bindings as [];
 }
 
-/** Returns the parameter whose value is `undefined`, unless Node refuses that itself. */
-function findUndefined(bindings: readonly unknown[], named: object | null): string | undefined {
-  const index = bindings.indexOf(undefined);
-  if (index >= 0) return `number ${named === null ? index + 1 : index}`;
-  return Object.entries(named ?? {}).find(([, value]) => value === undefined)?.[0];
+/** Any other leading object, such as a Date or a promise, was meant as a value. Node accepts `[]` for no values. */
+function isNamedValues(value: unknown): boolean {
+  if (Array.isArray(value)) return value.length === 0;
+  return typeof value === 'object' && Object.prototype.toString.call(value) === '[object Object]';
 }
 
-function findParameters(text: string): Parameters {
-  if (!/[?:@$]/.test(text)) return { anonymousCount: 0, maxNumber: 0, names: [] };
+function findParameters(text: string): readonly Parameter[] {
+  if (!/[?:@$#]/.test(text)) return [];
   const cached = parametersByText.get(text);
   if (cached !== undefined) return cached;
-  const parameters = { anonymousCount: 0, maxNumber: 0, names: [] as string[] };
-  const pattern = /\?\d*|[:@$][\w$\u0080-\uffff]+/y;
-  for (const { value, isQuoted, endOffset } of tokenize(text)) {
-    if (isQuoted) continue;
-    pattern.lastIndex = endOffset - value.length;
-    const [name] = pattern.exec(text) ?? [];
-    if (name === '?') parameters.anonymousCount++;
-    else if (name?.startsWith('?')) parameters.maxNumber = Math.max(parameters.maxNumber, Number(name.slice(1)));
-    else if (name !== undefined) parameters.names.push(name);
-  }
+  // Node gives the positional values to all numbers in turn, including unused ones, but skips named parameters.
+  let namedCount = 0;
+  const parameters = [...numberParameters(text)]
+    .sort(([a], [b]) => a - b)
+    .map(([number, name]) => {
+      if (name.startsWith('?')) return { name, position: number - 1 - namedCount };
+      namedCount++;
+      return { name, position: null };
+    });
   if (parametersByText.size >= MAX_CACHED_STATEMENTS) parametersByText.clear();
   parametersByText.set(text, parameters);
   return parameters;
 }
 
-export function isNamedParameters(value: unknown): value is object {
-  return Object.prototype.toString.call(value) === '[object Object]';
+/** Returns the names of the parameters by the numbers that SQLite assigns to them. */
+function numberParameters(text: string): Map<number, string> {
+  const names = new Map<number, string>();
+  const seen = new Set<string>();
+  let maxNumber = 0;
+  let parsedOffset = 0;
+  for (const { isQuoted, startOffset } of tokenize(text)) {
+    if (isQuoted || startOffset < parsedOffset) continue;
+    PARAMETER.lastIndex = startOffset;
+    const [name] = PARAMETER.exec(text) ?? [];
+    if (name === undefined) continue;
+    parsedOffset = startOffset + name.length;
+    if (name !== '?' && seen.has(name)) continue;
+    seen.add(name);
+    const number = /^\?\d/.test(name) ? Number(name.slice(1)) : maxNumber + 1;
+    maxNumber = Math.max(maxNumber, number);
+    if ((names.get(number) ?? '?') === '?') names.set(number, name);
+  }
+  return names;
 }

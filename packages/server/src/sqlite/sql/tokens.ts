@@ -4,6 +4,7 @@ export interface Token {
   /** The token's text, in lower case and without quotes. */
   readonly value: string;
   readonly isQuoted: boolean;
+  readonly startOffset: number;
   readonly endOffset: number;
 }
 
@@ -16,6 +17,7 @@ const READ_VERBS = new Set(['select', 'values']);
 /** Skips comments. `onComment` is called with the offset of each. */
 export function* tokenize(text: string, onComment?: (offset: number) => void): Generator<Token> {
   for (let offset = 0; offset < text.length; ) {
+    const startOffset = offset;
     TOKEN.lastIndex = offset;
     const [lexeme = '', spaceOrComment] = TOKEN.exec(text) ?? [];
     if (lexeme.startsWith('--') || lexeme === '/*') onComment?.(offset);
@@ -23,14 +25,14 @@ export function* tokenize(text: string, onComment?: (offset: number) => void): G
     if (spaceOrComment !== undefined) continue;
     const closer = Object.hasOwn(CLOSING_DELIMITERS, lexeme) ? CLOSING_DELIMITERS[lexeme] : undefined;
     if (closer === undefined) {
-      yield { value: lexeme.toLowerCase(), isQuoted: false, endOffset: offset };
+      yield { value: lexeme.toLowerCase(), isQuoted: false, startOffset, endOffset: offset };
       continue;
     }
     // An escaped (doubled) quote is read as two adjacent tokens, which does not affect where the statement ends.
     const closerIndex = text.indexOf(closer, offset);
     const content = text.slice(offset, closerIndex < 0 ? text.length : closerIndex);
     offset += content.length + closer.length;
-    if (lexeme !== '/*') yield { value: content.toLowerCase(), isQuoted: true, endOffset: offset };
+    if (lexeme !== '/*') yield { value: content.toLowerCase(), isQuoted: true, startOffset, endOffset: offset };
   }
 }
 

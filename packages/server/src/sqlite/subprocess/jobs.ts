@@ -9,7 +9,7 @@ import { MigrationSession } from '../migrations/session.ts';
 import { DEFAULT_PAGE_SIZE } from '../pages/format.ts';
 import { openDatabase, openShadowDatabase } from '../sql/database.ts';
 import type { MigrationRecord } from '../sql/internal-tables.ts';
-import { isNamedParameters, NO_NAMED_VALUES, toBindings } from '../sql/parameters.ts';
+import { toBindings } from '../sql/parameters.ts';
 import type { BoundStatement, Row, StatementResult } from '../sql/types.ts';
 
 /** VACUUM compiles the schema again, in which another library may have accepted "text" as a string. */
@@ -45,7 +45,7 @@ export const JOBS = {
     withDatabase(path, { readOnly: true }, (database) => {
       const statement = database.prepare(text);
       statement.setReadBigInts(readBigInts);
-      return statement.all(...toBindings(text, isNamedParameters(values[0]) ? values : [NO_NAMED_VALUES, ...values]));
+      return statement.all(...toBindings(text, values));
     }),
 
   backup: ({ path, target }: { path: string; target: string }): void =>
