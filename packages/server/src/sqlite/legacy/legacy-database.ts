@@ -7,7 +7,7 @@ import { closeSync, fsync, openSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
 import { ByteReader, ByteWriter, PolderError, SessionTable } from '@polder/core';
-import { getSqliteCode, openDatabase, quoteName, SQLITE } from '../sql/database.ts';
+import { getSqliteCode, openDatabase, prepareWrite, quoteName, SQLITE } from '../sql/database.ts';
 import { digestToName, hashSql } from '../sql/internal-tables.ts';
 import { Reader } from '../sql/reader.ts';
 import { readCallId } from '../write/call.ts';
@@ -104,8 +104,8 @@ export class LegacyDatabase {
     const [batch, part, partCount, bytes] = [reader.varint(), reader.varint(), reader.varint(), reader.rest()];
     if (partCount === 1) return this.#applyBatch(new ByteReader(bytes), index);
     const database = this.#database;
-    database.prepare('delete from polder_parts where batch <> ?').run(batch);
-    database.prepare('insert or replace into polder_parts values (?, ?, ?)').run(part, batch, bytes);
+    prepareWrite(database, 'delete from polder_parts where batch <> ?').run(batch);
+    prepareWrite(database, 'insert or replace into polder_parts values (?, ?, ?)').run(part, batch, bytes);
     if (part < partCount - 1) return true;
     const parts = database.prepare('select bytes from polder_parts order by part').all() as { bytes: Uint8Array }[];
     database.exec('delete from polder_parts');
@@ -123,8 +123,8 @@ export class LegacyDatabase {
     const counterCount = reader.varint();
     for (let i = 0; i < counterCount; i++) {
       const [table, counter] = [reader.string(), reader.varint()];
-      this.#database.prepare('delete from sqlite_sequence where name = ?').run(table);
-      this.#database.prepare('insert into sqlite_sequence values (?, ?)').run(table, BigInt(counter));
+      prepareWrite(this.#database, 'delete from sqlite_sequence where name = ?').run(table);
+      prepareWrite(this.#database, 'insert into sqlite_sequence values (?, ?)').run(table, BigInt(counter));
     }
     if (changeset.length > 0 || counterCount > 0) this.#lastChangeIndex = index;
     for (let remainingOutcomes = reader.varint(); remainingOutcomes > 0; remainingOutcomes--) {
@@ -142,7 +142,10 @@ export class LegacyDatabase {
     const readTriggers = () =>
       database.prepare('select name, sql from polder_triggers').all() as { name: string; sql: string }[];
     const hasEffect = this.#runInSavepoint(() => {
-      database.prepare('insert into polder_migrations values (?, ?)').run(Buffer.from(hashSql(sql), 'hex'), index);
+      prepareWrite(database, 'insert into polder_migrations values (?, ?)').run(
+        Buffer.from(hashSql(sql), 'hex'),
+        index,
+      );
       for (const trigger of readTriggers()) database.exec(trigger.sql);
       database.exec('delete from polder_triggers');
       database.exec(sql);
@@ -173,9 +176,11 @@ export class LegacyDatabase {
     this.#begin();
     const writer = new ByteWriter();
     this.#dedupTable.save(writer);
-    this.#database
-      .prepare('insert or replace into polder_state values (1, ?, ?, ?)')
-      .run(this.#lastChangeIndex, writer.finish(), commitMetadata);
+    prepareWrite(this.#database, 'insert or replace into polder_state values (1, ?, ?, ?)').run(
+      this.#lastChangeIndex,
+      writer.finish(),
+      commitMetadata,
+    );
     this.#database.exec('commit');
     this.#uncommittedCommands = [];
   }

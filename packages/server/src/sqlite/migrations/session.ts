@@ -3,7 +3,7 @@
  * transaction: nothing is replicated until it ends, and the shadow is restored after a failure.
  */
 import type { DatabaseSync } from 'node:sqlite';
-import { openDatabase, openShadowDatabase, quoteName } from '../sql/database.ts';
+import { openDatabase, openShadowDatabase, prepareWrite, quoteName } from '../sql/database.ts';
 import { executeStatement } from '../sql/execute.ts';
 import {
   createInternalTables,
@@ -116,7 +116,7 @@ export class MigrationSession {
     database.exec('pragma query_only = off');
     unguardInternalTables(database);
     for (const record of records) recordMigration(database, record, new Date());
-    database.prepare(UPDATE_SEQUENCE_SQL).run({ sequence });
+    prepareWrite(database, UPDATE_SEQUENCE_SQL).run({ sequence });
   }
 
   /** Checkpoints all changes into the shadow's main file, and closes the database. */

@@ -50,3 +50,9 @@ it.each([[[1]], [new Map()], [new Date()], [Promise.resolve()], [() => 1]])(
     expect(() => statement.get(value as never, 1)).toThrow('cannot be bound');
   },
 );
+
+it('reports a rowid above 2^53 exactly, and reads small integers as numbers afterwards', () => {
+  const insert = connect().sql.prepare('insert into items (rowid) values (?) returning 1 as one');
+  expect(insert.run(2n ** 60n + 1n)).toEqual({ changes: 1, lastInsertRowid: 2n ** 60n + 1n });
+  expect(insert.get(1)).toEqual({ one: 1 });
+});

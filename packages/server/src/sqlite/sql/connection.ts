@@ -1,6 +1,7 @@
 /** Gives user callbacks access to a connection while they run, and enforces which statements they may execute. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { asError } from '../../base/errors.ts';
+import { toInteger } from './execute.ts';
 import { prepareCounterReset } from './internal-tables.ts';
 import { lateStatementError, returnedEarlyError } from './misuse.ts';
 import { toBindings } from './parameters.ts';
@@ -98,7 +99,7 @@ export class ConnectionScope {
     return {
       get: (...values) => this.#runInScope(() => this.#adaptRow(statement.get(...toBindings(text, values)))),
       all: (...values) => this.#runInScope(() => this.#adaptRows(statement.all(...toBindings(text, values)))),
-      run: (...values) => this.#runInScope(() => statement.run(...toBindings(text, values))),
+      run: (...values) => this.#runInScope(() => runStatement(statement, toBindings(text, values), options)),
       columns: () => this.#runInScope(() => statement.columns()),
       // Compile a separate statement, because another use of the cached statement would reset the iterator.
       iterate: (...values) =>
@@ -156,5 +157,20 @@ export class ConnectionScope {
     for (const rows of this.#iterators.keys()) rows.return?.();
     this.#iterators.clear();
     if (this.statementKinds.has('schema')) this.#connection.clearCache();
+  }
+}
+
+/** Reads the result as BigInts, for the reason given at `prepareWrite`. */
+function runStatement(
+  statement: StatementSync,
+  values: [],
+  { readBigInts = false }: StatementOptions,
+): ReturnType<Statement['run']> {
+  statement.setReadBigInts(true);
+  try {
+    const { changes, lastInsertRowid } = statement.run(...values);
+    return { changes: toInteger(changes, readBigInts), lastInsertRowid: toInteger(lastInsertRowid, readBigInts) };
+  } finally {
+    statement.setReadBigInts(readBigInts);
   }
 }

@@ -2,7 +2,7 @@
  * Opens SQLite connections and classifies SQLite errors. This module is also loaded by the child process that runs
  * migrations, so it must import nothing from Polder.
  */
-import type { DatabaseSync, DatabaseSyncOptions } from 'node:sqlite';
+import type { DatabaseSync, DatabaseSyncOptions, StatementSync } from 'node:sqlite';
 
 /** Primary result codes (https://www.sqlite.org/rescode.html). */
 export const SQLITE = { error: 1, busy: 5, ioError: 10, corrupt: 11, full: 13, notADatabase: 26 } as const;
@@ -34,6 +34,16 @@ export function openShadowDatabase(path: string, options: DatabaseSyncOptions = 
     database.close();
     throw error;
   }
+}
+
+/**
+ * Prepares a statement for `run`, which reports the connection's last rowid. As a number, a rowid above 2^53 is rounded
+ * by Node 24, and makes Node 26 throw after the statement has taken effect.
+ */
+export function prepareWrite(database: DatabaseSync, text: string): StatementSync {
+  const statement = database.prepare(text);
+  statement.setReadBigInts(true);
+  return statement;
 }
 
 /** Returns the primary result code, or null if the error is not SQLite's. */

@@ -17,11 +17,10 @@ export function executeStatement(
 ): StatementResult {
   assertSingleStatement(text);
   const statement = connection.prepare(text, { readBigInts, returnArrays: true });
-  const toInteger = (value: unknown): number | bigint =>
-    readBigInts || !Number.isSafeInteger(Number(value)) ? BigInt(value as bigint) : Number(value);
   const rows = statement.all(NO_NAMED_VALUES, ...values);
   const columns = statement.columns().map(({ name }) => name);
-  if (isSelect(text)) return { columns, rows, changes: toInteger(0), lastInsertRowid: toInteger(0) };
+  if (isSelect(text))
+    return { columns, rows, changes: toInteger(0, readBigInts), lastInsertRowid: toInteger(0, readBigInts) };
   const [changes, lastInsertRowid] =
     connection.prepare('select changes(), last_insert_rowid()', { readBigInts: true, returnArrays: true }).all()[0] ??
     [];
@@ -29,7 +28,12 @@ export function executeStatement(
     columns,
     rows,
     // Other statements leave `changes()` at the count of the previous write.
-    changes: toInteger(isRowWrite(text) ? changes : 0),
-    lastInsertRowid: toInteger(lastInsertRowid),
+    changes: toInteger(isRowWrite(text) ? changes : 0, readBigInts),
+    lastInsertRowid: toInteger(lastInsertRowid, readBigInts),
   };
+}
+
+/** Returns a BigInt if the caller has asked for it, or if a number cannot hold the integer. */
+export function toInteger(value: unknown, readBigInts: boolean): number | bigint {
+  return readBigInts || !Number.isSafeInteger(Number(value)) ? BigInt(value as bigint) : Number(value);
 }

@@ -1,6 +1,7 @@
 /** The tables that Polder keeps in the database. They are replicated like all others. */
 import { createHash } from 'node:crypto';
 import type { DatabaseSync } from 'node:sqlite';
+import { prepareWrite } from './database.ts';
 
 /**
  * The tables are WITHOUT ROWID, so that writing to them does not change `last_insert_rowid()`. The column `negated`
@@ -101,7 +102,9 @@ export function recordMigration(
   { name, digest }: MigrationRecord,
   appliedAt: Date | null,
 ): void {
-  database
-    .prepare('insert or ignore into main.polder_migrations values (?, ?, ?)')
-    .run(name, digest, appliedAt?.toISOString() ?? null);
+  prepareWrite(database, 'insert or ignore into main.polder_migrations values (?, ?, ?)').run(
+    name,
+    digest,
+    appliedAt?.toISOString() ?? null,
+  );
 }

@@ -6,7 +6,7 @@ import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { OperationError } from '../../base/errors.ts';
 import { isThenable } from '../../embed/state-machine/callbacks.ts';
 import { Connection, ConnectionScope } from '../sql/connection.ts';
-import { getSqliteCode, isCorruption, SQLITE } from '../sql/database.ts';
+import { getSqliteCode, isCorruption, prepareWrite, SQLITE } from '../sql/database.ts';
 import { toErrorFields } from '../sql/error-fields.ts';
 import { deserializeError } from '../sql/errors.ts';
 import {
@@ -33,7 +33,10 @@ export class TransactionRunner {
   readonly #droppedTempTables: Set<string>;
   /** Whether a call has left a pragma setting or temporary object in the connection, which must then not be reused. */
   isTainted = false;
-  /** Whether the last call failed because the shadow could not be read or written. */
+  /**
+   * Whether the last call failed because the shadow could not be read or written, or failed without a proof of its
+   * rollback. The shadow's changes must then be discarded.
+   */
   hasStorageError = false;
 
   /**
@@ -46,9 +49,9 @@ export class TransactionRunner {
     this.#connection = new Connection(database, 'transaction');
     this.#droppedTempTables = droppedTempTables;
     const [begin, commit, storeSequence] = [
-      database.prepare('begin'),
-      database.prepare('commit'),
-      database.prepare(UPDATE_SEQUENCE_SQL),
+      prepareWrite(database, 'begin'),
+      prepareWrite(database, 'commit'),
+      prepareWrite(database, UPDATE_SEQUENCE_SQL),
     ];
     this.#statements = { begin, commit, storeSequence };
   }
@@ -60,6 +63,7 @@ export class TransactionRunner {
   /** Runs one call. The promise settles before the event loop continues. */
   async run(call: Call): Promise<RunResult> {
     const scope = new ConnectionScope(this.#connection);
+    this.hasStorageError = false;
     this.#statements.begin.run();
     try {
       const args = call.args === null ? [] : (decodeValue(call.args) as unknown[]);
@@ -78,7 +82,13 @@ export class TransactionRunner {
   #commit(scope: ConnectionScope, value: unknown): RunResult {
     if (scope.rollbackError !== null) throw scope.rollbackError;
     if (scope.statementKinds.has('schema')) this.#checkTempObjects();
-    this.#statements.commit.run();
+    try {
+      this.#statements.commit.run();
+    } catch (error) {
+      // Only a transaction that is still open is known not to have committed (B7).
+      this.hasStorageError = !this.database.isTransaction;
+      throw error;
+    }
     this.isTainted ||= scope.statementKinds.has('setting');
     return { threw: false, value };
   }
@@ -108,7 +118,7 @@ export class TransactionRunner {
     if (this.database.isTransaction) this.database.exec('rollback');
     this.isTainted ||= scope.statementKinds.has('setting');
     const fields = toErrorFields(error);
-    this.hasStorageError = isCorruption(fields) || getSqliteCode(fields) === SQLITE.ioError;
+    this.hasStorageError ||= isCorruption(fields) || getSqliteCode(fields) === SQLITE.ioError;
     return { threw: true, value: this.#explainMissingTable(scope, error) };
   }
 
