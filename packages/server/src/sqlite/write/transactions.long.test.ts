@@ -152,18 +152,16 @@ it('a transaction changes nothing if statements follow its return', async () => 
   expect(await readTexts()).toEqual([]);
 });
 
-it('a forgotten await does not end the process, but other unhandled rejections do', () => {
-  const run = (lateCode: string) => {
-    const program = `const { replicatedSqlite } = await import(${JSON.stringify(new URL('../index.ts', import.meta.url))});
-      const db = await replicatedSqlite({ dataDirectory: ${JSON.stringify(temporaryDirectory())} });
-      await db.transaction('forgets', (sql) => [1].forEach(async () => { await null; ${lateCode}; sql.prepare('select 1'); }))().catch(() => {});
-      await db.close();`;
-    return spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' });
-  };
-  expect(run('')).toMatchObject({ status: 0, stderr: expect.stringContaining('its transaction has ended') });
-  expect(run("Promise.reject(new Error('other'))")).toMatchObject({
+it('a late statement that nobody awaits ends the process, like any unhandled rejection', () => {
+  const program = `const { replicatedSqlite } = await import(${JSON.stringify(new URL('../index.ts', import.meta.url))});
+    const db = await replicatedSqlite({ dataDirectory: ${JSON.stringify(temporaryDirectory())} });
+    const committed = Promise.withResolvers();
+    await db.transaction('forgets', (sql) => [1].forEach(async () => { await committed.promise; sql.prepare('select 1'); }))();
+    committed.resolve();
+    await db.close();`;
+  expect(spawnSync(process.execPath, ['--input-type=module', '-e', program], { encoding: 'utf8' })).toMatchObject({
     status: 1,
-    stderr: expect.stringContaining('other'),
+    stderr: expect.stringContaining('its transaction has ended'),
   });
 });
 
