@@ -257,7 +257,7 @@ async function writeSqlite(directory: string, isKilled = false): Promise<Expecte
     `create table orders (id integer primary key autoincrement, note text, cents integer, receipt blob);
     create virtual table notes using fts5(note, content = 'orders', content_rowid = 'id');
     create trigger indexed after insert on orders begin insert into notes (rowid, note) values (new.id, new.note); end;`,
-    'update orders set cents = cents + 1',
+    'alter table orders add column paid integer',
   ];
   const insert = "insert into orders (note, cents, receipt) values ('tulips', 250, randomblob(8))";
   for (const migration of migrations) {

@@ -13,6 +13,11 @@ async function expectDatabase(directory: string, { migrations, rows, insert, nex
     await using members = await startSqlite(directory);
     // A migration that ran a second time would fail or change the rows.
     for (const migration of migrations) await members[0].migrate(migration, PATIENT);
+    // So would one that is given a name, here in a list that the database records for the first time.
+    const named = migrations.map((sql, index) => ({ name: `named ${index}`, sql }));
+    const toList = (name: string) => [...named, { name, run: async () => undefined }];
+    await members[0].migrate(toList('function'), PATIENT);
+    await expect(members[0].migrate(toList('renamed'), PATIENT)).rejects.toMatchObject({ code: 'MigrationRefused' });
     for (const db of members) {
       for (const [query, expected] of Object.entries(rows))
         expect(await readRows(db, query), `${query} at ${db.name}`).toEqual(expected);

@@ -87,11 +87,11 @@ it('damage in the private working copy (shadow) is not replicated by a transacti
   const { all } = await startWithData();
   const shadow = join(all[0].file, '../shadow.db');
   flipBit(shadow);
-  await all[0].migrate('delete from others');
+  await all[0].migrate({ name: 'delete', sql: 'delete from others' });
   flipBit(shadow);
   await all[0].execute('create table copies as select note as copy from accounts');
   expect(await queryColumn(all[1], 'select copy from copies')).toEqual(['balance=1000']);
-  await all[0].migrate('drop table copies; vacuum');
+  await all[0].migrate({ name: 'drop', sql: 'drop table copies; vacuum' });
   // Restore the modification time, because bit rot does not change it.
   const timestampFile = join(temporaryDirectory(), 'stamp');
   spawnSync('touch', ['-r', shadow, timestampFile]);

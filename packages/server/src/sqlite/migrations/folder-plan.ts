@@ -9,6 +9,7 @@ import { type FolderMigration, readFolder, type Unsupported } from './folder.ts'
 import { type MigrationPlan, type MigrationWarning, planMigrations } from './migration.ts';
 import { assertNoOtherHistory } from './other-tools-history.ts';
 import { assertOwnHistory } from './second-history.ts';
+import { listPossibleUpSections } from './sections.ts';
 
 export const DRIZZLE_TABLE = '__drizzle_migrations';
 /** Releases up to 0.4.0 passed over numbered files in silence, and those up to 0.5.0 over stray SQL files. */
@@ -28,7 +29,7 @@ export async function planFolder(
   baseline?: string,
   drizzleTable?: string,
 ): Promise<MigrationPlan> {
-  const { migrations: files, ignored } = await readFolder(folder);
+  const { migrations: files, ignored, texts } = await readFolder(folder);
   baseline &&= files.find(({ formerName }) => formerName === baseline)?.name ?? baseline;
   const isDrizzle = drizzleTable !== undefined;
   const table = drizzleTable ?? DRIZZLE_TABLE;
@@ -46,7 +47,6 @@ export async function planFolder(
     // An earlier release may have run a stray file, under the name without its suffix.
     const aliases = [file.name, ...(file.unsupported === 'stray' ? [file.name.replace(/(?:\.up)?\.sql$/i, '')] : [])];
     if (file.formerName !== undefined) aliases.push(file.formerName);
-    // 0.3.0 recorded the digest of the longer text.
     return {
       ...planned,
       aliases,
@@ -55,7 +55,7 @@ export async function planFolder(
       doubt: file.doubt,
       source,
       extraRecords,
-      formerDigest: hashSql(file.formerName === undefined ? recordingSql : `-- ${file.formerName}`),
+      formerDigests: listFormerDigests(file, recordingSql, texts.get(file.name)),
     };
   });
   return {
@@ -90,6 +90,11 @@ export async function planFolder(
       return { applied, isSquashed };
     },
   };
+}
+
+/** Returns what earlier releases may have recorded for an unedited file. 0.3.0 recorded the digest of `recordingSql`. */
+function listFormerDigests({ sql, formerName }: FolderMigration, recordingSql: string, text = sql): string[] {
+  return [formerName === undefined ? recordingSql : `-- ${formerName}`, ...listPossibleUpSections(text)].map(hashSql);
 }
 
 function toSkippedWarning(paths: readonly string[]): MigrationWarning {

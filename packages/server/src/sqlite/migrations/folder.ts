@@ -27,6 +27,8 @@ interface Folder {
   readonly migrations: FolderMigration[];
   /** The SQL files that are neither run nor refused, and are no down twins. */
   readonly ignored: string[];
+  /** The whole text of each migration's file, by name. */
+  readonly texts: ReadonlyMap<string, string>;
 }
 
 /** An entry of drizzle-kit's journal. */
@@ -39,6 +41,8 @@ interface JournalEntry {
 interface MigrationFile extends Pick<FolderMigration, 'name' | 'when'> {
   readonly path: string;
 }
+
+type ReadFile = FolderMigration & SqlFile & { readonly text: string };
 
 /** The nested layouts are named after the file in each migration's folder. */
 type Layout = 'journal' | 'migration.sql' | 'up.sql' | 'flat';
@@ -133,7 +137,8 @@ export async function readFolder(location: string | URL): Promise<Folder> {
       doubt ??= `${JSON.stringify(next)} could be meant to run first. Numbers of the same length make the order clear.`;
     return { name, when, sql, refusal, doubt, formerName };
   });
-  return { migrations, ignored: [...ignored, ...stray.filter(isSkipped)] };
+  const texts = new Map(parsed.map(({ name, text }) => [name, text]));
+  return { migrations, ignored: [...ignored, ...stray.filter(isSkipped)], texts };
 }
 
 /** Of names that differ only in a last part such as `.postgres`, Pop runs only one. */
@@ -143,24 +148,20 @@ function checkDialects(name: string, next: string | undefined): string | undefin
   return `${JSON.stringify(next)} is the same migration for another database. Keep only the one for SQLite.`;
 }
 
-async function parseFiles(folder: string, { layout, files }: Listing): Promise<(FolderMigration & SqlFile)[]> {
+async function parseFiles(folder: string, { layout, files }: Listing): Promise<ReadFile[]> {
   if (files.length === 0) {
     throw invalidFolderError(
       `The folder ${folder} has no migrations. Pass the folder that contains the .sql files, NAME/migration.sql or NAME/up.sql.`,
     );
   }
-  const parsed = new Map<string, FolderMigration & SqlFile>();
+  const parsed = new Map<string, ReadFile>();
   for (const { name, when, path } of files) {
     if (parsed.has(name))
       throw invalidFolderError(`The folder ${folder} has two migrations named "${name}". Rename one.`);
     const isGenerated = when !== undefined || layout === 'migration.sql';
     const kind = isGenerated ? 'generated' : WHOLE_FILE.test(path) ? 'whole' : 'sections';
-    parsed.set(name, {
-      name,
-      when,
-      fileName: basename(path),
-      ...findUpSection(await readText(join(folder, path)), kind),
-    });
+    const text = await readText(join(folder, path));
+    parsed.set(name, { name, when, text, fileName: basename(path), ...findUpSection(text, kind) });
   }
   return [...parsed.values()];
 }

@@ -3,7 +3,8 @@ import type { DatabaseSync } from 'node:sqlite';
 import { OperationError } from '../../base/errors.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import { digestToName, hasTable, type MigrationRecord } from '../sql/internal-tables.ts';
-import { checkFunctionNames } from './function-names.ts';
+import { assertUnedited } from './edits.ts';
+import { FunctionList } from './function-lists.ts';
 import type { MigrationPlan, MigrationWarning, PlannedMigration } from './migration.ts';
 
 /**
@@ -27,8 +28,10 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
   const isRecorded = (name: string): boolean => machine.findMigration(name) !== null;
   const elsewhere = plan.findAppliedElsewhere?.(database, isRecorded);
   const passedOver = plan.findPassedOver?.(isRecorded);
-  const mayBeRenamed = plan.isList && elsewhere?.isSquashed !== true && machine.unconvertedDatabase === null;
-  const vanished = mayBeRenamed ? findVanished(database, plan) : [];
+  const digests = readDigests(machine);
+  const list = new FunctionList(plan, digests);
+  const vanished = plan.isList && elsewhere?.isSquashed !== true ? findVanished(digests, plan) : [];
+  const newlyNamed = findNewlyNamed(machine, digests, plan);
   const vanishedByDigest = Map.groupBy(vanished, ({ digest }) => digest);
   const records: MigrationRecord[] = [];
   const migrations: PlannedMigration[] = [];
@@ -36,13 +39,12 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
   const baseline = plan.migrations.findLast(({ source }) => source === null);
   const isBaselineOld = baseline !== undefined && findDigest(machine, baseline) !== null;
   for (const migration of plan.migrations) {
-    const { name, digest, formerDigest, source } = migration;
+    const { name, digest, source } = migration;
     const subject = `The migration ${JSON.stringify(name)}`;
     const recordedDigest = findDigest(machine, migration);
     if (recordedDigest !== null) {
-      if (source?.name !== name || migration.isUnread || ['', digest, formerDigest].includes(recordedDigest)) continue;
-      const message = `${subject} was edited after it ran, and does not run again. Add a new one instead. If another list or folder has a migration of this name, rename this one.`;
-      warnings.push({ code: 'MigrationEdited', message });
+      assertUnedited(migration, recordedDigest);
+      records.push(...list.listMissingRecords(migration));
       continue;
     }
     if (passedOver?.has(name)) {
@@ -56,15 +58,16 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
       const message = `${subject} has the SQL of ${JSON.stringify(formerName)}, which is applied and no longer listed. It counts as renamed, and does not run.`;
       warnings.push({ code: 'MigrationRenamed', message });
     }
+    const isApplied = formerName !== undefined || newlyNamed.has(name) || elsewhere?.applied.has(name) === true;
     if (source === null) checkBaseline(database);
-    if (source === null && formerName === undefined && isBaselineOld && elsewhere?.applied.has(name) !== true) {
+    if (source === null && isBaselineOld && !isApplied) {
       const problem = `${subject} is new, but comes before the baseline, which was recorded earlier. Nothing was changed`;
       const remedy = 'To run it, remove the option baseline. To skip it, set baseline to its name';
       throw new OperationError('MigrationRefused', 'notApplied', `${problem}. ${remedy}.`);
     }
-    if (source === null || formerName !== undefined || elsewhere?.applied.has(name))
-      records.push(...toRecords(migration));
-    else migrations.push(migration);
+    const extraRecords = [...(migration.extraRecords ?? []), ...list.listMissingRecords(migration)];
+    if (source === null || isApplied) records.push(...toRecords({ ...migration, extraRecords }));
+    else migrations.push({ ...migration, extraRecords });
   }
   // Only a migration that is due counts, so that a database that already has it still starts.
   for (const { name, refusal, doubt } of migrations) {
@@ -78,7 +81,7 @@ export function findPendingWork(machine: SqliteMachine, plan: MigrationPlan): Pe
     if (doubt !== undefined) warnings.push({ code: 'MigrationUnclear', message: `${subject} runs, but ${doubt}` });
   }
   const vanishedFunctions = (vanishedByDigest.get('') ?? []).map(({ name }) => name);
-  warnings.push(...checkFunctionNames(plan, migrations, vanishedFunctions, elsewhere?.applied ?? new Set()));
+  list.assertNoneRenamed(migrations, vanishedFunctions, elsewhere?.applied ?? []);
   return { records, migrations, warnings };
 }
 
@@ -87,20 +90,43 @@ export function toRecords({ name, digest, extraRecords = [] }: PlannedMigration)
 }
 
 /** Returns the digest with which the migration is recorded, or null. */
-export function findDigest(machine: SqliteMachine, { aliases }: PlannedMigration): string | null {
+export function findDigest(machine: SqliteMachine, { aliases }: Pick<PlannedMigration, 'aliases'>): string | null {
   return aliases.map((name) => machine.findMigration(name)).find((digest) => digest !== null) ?? null;
 }
 
+/** Returns the recorded digests by name. An unconverted database has no named migrations, and yields none. */
+function readDigests({ reader: { database }, unconvertedDatabase }: SqliteMachine): Map<string, string> {
+  if (unconvertedDatabase !== null || !hasTable(database, 'polder_migrations')) return new Map();
+  const rows = database.prepare('select name, digest from polder_migrations').all();
+  return new Map(rows.map(({ name, digest }) => [String(name), String(digest)]));
+}
+
+function listNamedRecords(digests: ReadonlyMap<string, string>): MigrationRecord[] {
+  return [...digests]
+    .map(([name, digest]) => ({ name, digest }))
+    .filter(({ name, digest }) => !name.startsWith(RENAMED_PREFIX) && name !== digestToName(digest));
+}
+
 /** Returns the records of named migrations that the plan lacks. */
-function findVanished(database: DatabaseSync, { migrations }: MigrationPlan): MigrationRecord[] {
-  if (!hasTable(database, 'polder_migrations')) return [];
+function findVanished(digests: ReadonlyMap<string, string>, { migrations }: MigrationPlan): MigrationRecord[] {
   const names = new Set(migrations.map(({ name }) => name));
-  const select =
-    'select name, digest from polder_migrations where ? || name not in (select name from polder_migrations)';
-  const records = database.prepare(select).all(RENAMED_PREFIX) as unknown as MigrationRecord[];
-  return records.filter(
-    ({ name, digest }) => !names.has(name) && !name.startsWith(RENAMED_PREFIX) && name !== digestToName(digest),
-  );
+  return listNamedRecords(digests).filter(({ name }) => !names.has(name) && !digests.has(RENAMED_PREFIX + name));
+}
+
+/** Returns the new names of SQL that has run without a name. It has run once, so only its first name counts. */
+function findNewlyNamed(
+  machine: SqliteMachine,
+  digests: ReadonlyMap<string, string>,
+  { migrations }: MigrationPlan,
+): Set<string> {
+  const namedDigests = new Set(listNamedRecords(digests).map(({ digest }) => digest));
+  const names = new Set<string>();
+  for (const { name, digest, unnamedAliases = [] } of migrations) {
+    if (namedDigests.has(digest) || findDigest(machine, { aliases: unnamedAliases }) === null) continue;
+    namedDigests.add(digest);
+    names.add(name);
+  }
+  return names;
 }
 
 function checkBaseline(database: DatabaseSync): void {

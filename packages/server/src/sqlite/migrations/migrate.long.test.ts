@@ -27,7 +27,6 @@ it('named migrations run once and in order, even if all members migrate concurre
     { name: 'same SQL', sql: "insert into log (text) values ('step')" },
   ];
   await Promise.all(members.map((db) => db.migrate(migrations)));
-  await members[1].migrate({ name: 'first', sql: 'edited later' });
   expect(await queryColumn(members[2], 'select text from log')).toEqual(['step', 'after 1', 'step']);
   expect(await queryColumn(members[1], 'select value from log')).toEqual(
     await queryColumn(members[2], 'select value from log'),
@@ -51,7 +50,7 @@ it('the migrations up to the baseline are recorded without being run, but not in
   expect(await queryColumn(db, SELECT_TABLES)).toEqual(['a', 'c']);
 });
 
-it('a vanished name identifies one renamed migration, and an edited migration gives a warning', async () => {
+it('a vanished name identifies one renamed migration', async () => {
   const db = await startSingleMember();
   const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
   onTestFinished(() => emitWarning.mockRestore());
@@ -69,8 +68,6 @@ it('a vanished name identifies one renamed migration, and an edited migration gi
   }
   await db.migrate(step('alone'));
   expect(await queryColumn(db, 'select count(*) from log')).toEqual([4]);
-  await db.migrate({ name: 'alone', sql: 'drop table log' });
-  expect(emitWarning).toHaveBeenLastCalledWith(expect.stringContaining('"alone"'), { code: 'MigrationEdited' });
 });
 
 it('a file with an ambiguous down comment is refused, unless it is already applied', async () => {
@@ -90,9 +87,8 @@ describe('foreign keys', () => {
   it('rebuilding a table deletes no child rows, regardless of the migration’s pragmas', async () => {
     const db = await startSingleMember();
     await db.migrate(PARENT_CHILD_SCHEMA);
-    await db.migrate(
-      `PRAGMA foreign_keys=ON; BEGIN; ${rebuildSql('parents', 'id integer primary key not null')} COMMIT;`,
-    );
+    const sql = `PRAGMA foreign_keys=ON; BEGIN; ${rebuildSql('parents', 'id integer primary key not null')} COMMIT;`;
+    await db.migrate({ name: 'rebuild', sql });
     expect(await queryColumn(db, 'select parent from children')).toEqual([1]);
   });
 
@@ -103,12 +99,16 @@ describe('foreign keys', () => {
     );
     await restoreSqlite({ file, dataDirectory });
     const db = await startSingleMember(dataDirectory);
-    await db.migrate(rebuildSql('children', 'parent integer references parents'));
-    await expect(db.migrate('update children set parent = 8 where parent = 7')).rejects.toMatchObject({
+    await db.migrate({ name: 'rebuild', sql: rebuildSql('children', 'parent integer references parents') });
+    await expect(
+      db.migrate({ name: 'swap', sql: 'update children set parent = 8 where parent = 7' }),
+    ).rejects.toMatchObject({
       code: 'MigrationFailed',
       errcode: 787,
     });
-    await expect(db.migrate('delete from parents')).rejects.toThrow(/a row of children has no parent in parents/);
+    await expect(db.migrate({ name: 'delete', sql: 'delete from parents' })).rejects.toThrow(
+      /a row of children has no parent in parents/,
+    );
   });
 });
 
@@ -190,8 +190,9 @@ it('a small migration of a large database is replicated without comparing all pa
     return readSlice.call(this, firstPage);
   });
   onTestFinished(() => spy.mockRestore());
-  await leader.migrate(`alter table tags add column colour; insert into tags values (zeroblob(1e5), 'red'), ('b', 'blue');
-  delete from tags where colour = 'red'`);
+  const sql = `alter table tags add column colour; insert into tags values (zeroblob(1e5), 'red'), ('b', 'blue');
+  delete from tags where colour = 'red'`;
+  await leader.migrate({ name: 'colours', sql });
   expect(comparedSlices).toBe(0);
   expect(await queryColumn(follower, 'select colour from tags')).toEqual(['blue']);
   expect(await queryColumn(follower, 'pragma integrity_check')).toEqual(['ok']);

@@ -65,7 +65,12 @@ function shouldRun(text: string): boolean {
 async function runSource(source: Migration, run: RunJob, progress: SourceProgress): Promise<void> {
   // SQLite takes that character for the end of the text.
   if ('sql' in source && source.sql.includes('\0')) throw new Error('its SQL has a NUL character');
-  if ('sql' in source) return run({ type: 'exec', statements: splitStatements(source.sql).filter(shouldRun) });
+  if ('sql' in source)
+    return run({
+      type: 'exec',
+      statements: splitStatements(source.sql).filter(shouldRun),
+      mayOnlyAdd: source.name === '',
+    });
   let hasEnded = false;
   const execute: ExecuteStatement = async (text, values = [], { readBigInts = false } = {}) => {
     progress.hasLateStatement = hasEnded;

@@ -43,8 +43,12 @@ export interface MigrateOptions extends CallOptions {
 export interface PlannedMigration extends MigrationRecord, Pick<UpSection, 'refusal' | 'doubt'> {
   /** The names under which the migration may be recorded. */
   readonly aliases: readonly string[];
-  /** Another digest under which the same SQL may be recorded. */
-  readonly formerDigest?: string;
+  /** The names under which its SQL is recorded if it has run as a migration without a name. */
+  readonly unnamedAliases?: readonly string[];
+  /** Other digests under which the same migration may be recorded. */
+  readonly formerDigests?: readonly string[];
+  /** The SQL as the user wrote it. It is absent for a function. */
+  readonly sql?: string;
   /** True if the digest is not that of the migration's SQL. */
   readonly isUnread?: boolean;
   /** What to record together with the migration. */
@@ -102,12 +106,10 @@ function normalizeLineEndings(text: string): string {
 }
 
 function planNamed(source: Migration): PlannedMigration {
-  return {
-    name: source.name,
-    digest: 'sql' in source ? hashSql(normalizeLineEndings(source.sql)) : '',
-    aliases: [source.name],
-    source,
-  };
+  const { name } = source;
+  if (!('sql' in source)) return { name, digest: '', aliases: [name], source };
+  const { digest, aliases: unnamedAliases } = planUnnamed(source.sql);
+  return { name, digest, aliases: [name], unnamedAliases, sql: source.sql, source };
 }
 
 /**

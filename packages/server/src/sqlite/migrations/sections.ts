@@ -94,6 +94,12 @@ export function findUpSection(sql: string, kind: FileKind): ParsedFile {
   return { sql: upSql, marker, refusal, doubt: explainDoubt(lookalikes[0], kind) };
 }
 
+/** Returns the whole file, and its text before each comment that may be a down marker. Releases have chosen differently. */
+export function listPossibleUpSections(sql: string): string[] {
+  const markers = sql.matchAll(/--[\s-]*(?:migrate:|\+goose\s*|\+migrate\s+)?down\b/gi);
+  return [sql, ...[...markers].map(({ index }) => sql.slice(0, index))];
+}
+
 /** Without an up marker, "down" could be the last word of a wrapped sentence, or a heading. */
 function standsAlone({ text, position, offset }: CommentLine, comments: readonly CommentLine[]): boolean {
   const isProse = (other: CommentLine): boolean =>

@@ -17,6 +17,7 @@ import { toBindings } from '../sql/parameters.ts';
 import { parseTransactionControl } from '../sql/rules.ts';
 import { leadingWords } from '../sql/tokens.ts';
 import type { BoundStatement, SQLOutputValue, Statement, StatementResult } from '../sql/types.ts';
+import { AdditiveGuard } from './additive-guard.ts';
 import { AffectedTables } from './affected-tables.ts';
 
 /** The `errcode` of a violated foreign key. */
@@ -43,11 +44,12 @@ export class MigrationSession {
     guardInternalTables(this.#database);
   }
 
-  exec(statements: readonly string[]): void {
+  exec(statements: readonly string[], mayOnlyAdd: boolean): void {
+    const target = mayOnlyAdd ? new AdditiveGuard(this.#database) : this.#database;
     for (const text of statements) {
       this.#beforeStatement(text);
       try {
-        this.#database.exec(text);
+        target.exec(text);
       } catch (error) {
         const excerpt = text
           .replace(/^(\s*--.*)*/, '')

@@ -396,7 +396,7 @@ describe('migrate', () => {
     expect(await readNames(orms[2])).toEqual(['a', 'b', 'c']);
   });
 
-  it('refuses a migration that was renumbered or retitled, but accepts a pruned list', async () => {
+  it('refuses a migration that was renumbered or retitled, and a new one in a pruned list', async () => {
     const [orm] = await startMembers((db) => kysely<Tables>(db, CONFIG));
     await migrate(orm, { provider: createProvider('3_cents') });
     const refusal = { code: 'MigrationRefused' };
@@ -404,7 +404,9 @@ describe('migrate', () => {
       await expect(migrate(orm, { provider: createProvider(name) })).rejects.toMatchObject(refusal);
     await expect(orm.$client.migrate([{ name: '4_cents', run: async () => {} }])).rejects.toMatchObject(refusal);
     await migrate(orm, { provider: createProvider('3_cents', '4_tags') });
-    await migrate(orm, { provider: createProvider('4_tags', '5_notes') });
+    await migrate(orm, { provider: createProvider('4_tags') });
+    await expect(migrate(orm, { provider: createProvider('4_tags', '5_notes') })).rejects.toMatchObject(refusal);
+    await migrate(orm, { provider: createProvider('3_cents', '4_tags', '5_notes') });
     expect(await readNames(orm)).toEqual(['3_cents', '4_tags', '5_notes']);
     const merged = createProvider('3_cents', '3_merged', '4_tags', '5_notes');
     await expect(migrate(orm, { provider: merged, baseline: '4_tags' })).rejects.toThrow('comes before the baseline');

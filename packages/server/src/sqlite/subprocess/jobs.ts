@@ -114,7 +114,8 @@ export const JOBS = {
     session = new MigrationSession(shadowPath);
   },
 
-  exec: ({ statements }: { statements: readonly string[] }): void => currentSession().exec(statements),
+  exec: ({ statements, mayOnlyAdd }: { statements: readonly string[]; mayOnlyAdd: boolean }): void =>
+    currentSession().exec(statements, mayOnlyAdd),
 
   execute: (statement: BoundStatement): StatementResult => currentSession().execute(statement),
 

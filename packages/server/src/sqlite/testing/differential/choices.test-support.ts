@@ -46,7 +46,7 @@ const FEATURE_PROBABILITIES = {
   query: 0.15,
   concurrency: 0.9,
   migration: 0.3,
-  namedMigration: 0.7,
+  functionMigration: 0.7,
   vacuum: 0.08,
   leaderTransfer: 0.4,
   memberStop: 0.25,

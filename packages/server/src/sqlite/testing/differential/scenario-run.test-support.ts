@@ -56,7 +56,7 @@ export class ScenarioRun {
     const member = this.#cluster.pickMember(this.#seed);
     const statements = [...(await member.db.read(buildCleanupStatements, CALL_OPTIONS)), ...definitions];
     if (definedBy === 'migration')
-      return member.db.migrate(`-- seed ${this.#seed}\n${toSql(statements)}`, CALL_OPTIONS);
+      return member.db.migrate({ name: `seed-${this.#seed}`, sql: toSql(statements) }, CALL_OPTIONS);
     const statement = {
       text: toSql(statements),
       kind: 'other',
@@ -181,7 +181,7 @@ export class ScenarioRun {
     });
     const failure = this.#oracle.migrate(step.statements);
     this.#coverage.addMigration(failure);
-    this.#coverage.features.add(step.form === 'text' ? 'migration' : 'namedMigration');
+    this.#coverage.features.add(step.form === 'sql' ? 'migration' : 'functionMigration');
     for (const outcome of outcomes) {
       if (failure === null) assertExpected('The migration', outcome, { value: undefined });
       else {
@@ -252,8 +252,7 @@ function assertOrder(responses: readonly Response[], order: readonly number[]): 
   }
 }
 
-function toMigration({ form, statements }: MigrationStep, name: string): string | Migration {
-  if (form === 'text') return `-- ${name}\n${toSql(statements)}`;
+function toMigration({ form, statements }: MigrationStep, name: string): Migration {
   if (form === 'sql') return { name, sql: toSql(statements) };
   return {
     name,

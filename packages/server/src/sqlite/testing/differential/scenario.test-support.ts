@@ -28,7 +28,7 @@ export interface Fault {
 export interface MigrationStep {
   readonly type: 'migration';
   /** How the migration is passed: as a plain string, as `{ name, sql }`, or as `{ name, run }`. */
-  readonly form: 'text' | 'sql' | 'function';
+  readonly form: 'sql' | 'function';
   readonly statements: readonly string[];
   /** The members that request the migration concurrently. */
   readonly members: readonly number[];
@@ -219,7 +219,7 @@ class ScenarioGenerator {
     };
     return {
       type: 'migration',
-      form: choices.isEnabled('namedMigration') ? choices.pick(['sql', 'function']) : 'text',
+      form: choices.isEnabled('functionMigration') ? choices.pick(['sql', 'function']) : 'sql',
       statements: choices.list(1, 3, generatePart).flat(),
       members: choices.list(1, choices.pick([1, 1, 3]), () => choices.intBelow(3)),
       fault: this.#generateFault(40),
