@@ -336,7 +336,7 @@ test('the command partitions by endpoints, and a backup has the writes that its 
   const { urls } = await startThree({ transport: 'tcp', directory, breakable: true });
   const file = join(directory, 'backup');
   const onCluster = (...args) => polder(...args, '--endpoints', urls.join());
-  const save = async () => (await onCluster('snapshot', 'save', file, '--member', 'm3')).stderr;
+  const save = async () => (await onCluster('snapshot', 'save', file, '--member', 'm3', '--allow-stale')).stderr;
   const registers = await open([urls[0]]);
   await onCluster('partition', `m1,${urls[1]}`, 'm3');
   await onCluster('write', 'shop/expiring', 'v', '--ttl', '1h', '--copies', 'majority', '--member', 'm2');

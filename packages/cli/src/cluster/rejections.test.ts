@@ -46,11 +46,11 @@ test('requests a backup from the named member, even if only endpoints are known'
     body: { error: { code: 'Unauthenticated', message: 'etcdserver: user name is empty' } },
   };
   const file = join(directory, 'backup');
-  await expect(saveSnapshot(cluster, file, 'm1', SILENT_TERMINAL)).rejects.toThrow(
+  await expect(saveSnapshot(cluster, file, { member: 'm1' }, SILENT_TERMINAL)).rejects.toThrow(
     /sends backups only to users with the role root. Check --user NAME and --password-file FILE\.$/,
   );
   expect([requestedPaths.at(-1), existsSync(file)]).toEqual(['/polder/snapshot', false]);
-  await expect(saveSnapshot(cluster, file, 'm2', SILENT_TERMINAL)).rejects.toThrow(
+  await expect(saveSnapshot(cluster, file, { member: 'm2' }, SILENT_TERMINAL)).rejects.toThrow(
     'There is no member "m2". The members are m1.',
   );
 });

@@ -26,7 +26,7 @@ test('a saved snapshot survives a power loss, and is private', async () => {
   try {
     await member.put('key', 'value');
     const cluster = { local: null, members: [{ name: 'm1', url: member.clientUrl ?? '', pid: null }] };
-    const save = () => saveSnapshot(cluster, join(directory, 'backup'), 'm1', SILENT_TERMINAL);
+    const save = () => saveSnapshot(cluster, join(directory, 'backup'), { member: 'm1' }, SILENT_TERMINAL);
     expect(await findUnsyncedAfter(directory, save)).toEqual([]);
     expect(readdirSync(directory)).toEqual(['backup']);
     expect(listExposedFiles(directory)).toEqual([]);

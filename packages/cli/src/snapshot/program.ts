@@ -8,20 +8,21 @@ import type { Terminal } from '../terminal.ts';
 import { exportSnapshot } from './export.ts';
 import { describeRegisters, formatSummary, inspectSnapshot } from './inspect.ts';
 import { type RestoreFlags, restoreSnapshot } from './restore.ts';
-import { saveSnapshot } from './save.ts';
+import { type SaveOptions, saveSnapshot } from './save.ts';
 
 export function addSnapshotCommand(program: Command, terminal: Terminal): void {
   const snapshot = program.command('snapshot').description('back up a cluster to a file, and restore it');
   clusterCommand(snapshot, 'save <file>')
     .description('save the data of a running cluster to a file')
     .option('--member <name>', 'member to read from (default: the leader, which has the newest data)')
+    .option('--allow-stale', 'exit with 0 instead of 2 if the backup may lack acknowledged writes')
     .addOption(timeoutOption('time limit for finding that member, in milliseconds'))
     .addHelpText(
       'after',
       '\nThe file has a Polder-specific format. For a file that etcdctl can read, see "polder snapshot export".',
     )
-    .action((file: string, options: ClusterFlags & { member?: string }) =>
-      saveSnapshot(locateCluster(options), file, options.member, terminal),
+    .action((file: string, options: ClusterFlags & SaveOptions) =>
+      saveSnapshot(locateCluster(options), file, options, terminal),
     );
   snapshot
     .command('status <file>')

@@ -20,11 +20,16 @@ import { describeRegisters, inspectSnapshot } from './inspect.ts';
 const IDLE_TIMEOUT_MS = 60_000;
 const POLL_MS = 100;
 
+export interface SaveOptions {
+  readonly member?: string;
+  readonly allowStale?: boolean;
+}
+
 /** Writes, syncs and checks a temporary file, then renames it, so that `file` is always a complete backup. */
 export async function saveSnapshot(
   cluster: LocatedCluster,
   file: string,
-  member: string | undefined,
+  { member, allowStale = false }: SaveOptions,
   terminal: Terminal,
 ): Promise<void> {
   const { name, url, isLeaderless = false } = await chooseSource(cluster, member);
@@ -36,11 +41,13 @@ export async function saveSnapshot(
       await syncDirectory(dirname(file));
       terminal.progress(`${file}: ${pluralize(keys, 'key')} at revision ${revision}, ${fileBytes} bytes, from ${name}`);
       terminal.progress(describeRegisters(registers));
-      if (mayBeStale)
-        terminal.progress(
-          `Warning: ${name} reached no majority, so this backup may lack acknowledged writes. Save another one when "polder status" shows a leader.`,
-        );
       terminal.data(sha256);
+      if (!mayBeStale && registers?.hasMajority === true) return;
+      const cause = mayBeStale ? `${name} reached no majority` : 'The registers are incomplete';
+      const problem = `${cause}, so this backup may lack acknowledged writes.`;
+      if (allowStale) return terminal.progress(`Warning: ${problem}`);
+      const advice = 'Save another one when "polder status" shows healthy members, or accept it with --allow-stale.';
+      throw new CommandError(ExitCode.unknown, `${problem} The file was kept. ${advice}`);
     });
   } catch (error) {
     if (error instanceof CommandError) throw error;

@@ -1,7 +1,7 @@
 /** Backs up a cluster of real processes, and restores it. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, open, readdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
@@ -108,14 +108,18 @@ describe('polder snapshot', () => {
     expect(newIdentity.directory).not.toBe(oldIdentity.directory);
   });
 
-  it('saves without a majority too, and warns only then', async () => {
+  it('saves without a majority too, but then exits with 2 unless that is allowed', async () => {
     await startCluster('--members', '3', '--breakable', '--data', pathTo('minority'));
     await polder('put', 'key', 'value');
     const save = (...args: string[]) =>
       execFileAsync(process.execPath, [COMMAND, 'snapshot', 'save', pathTo('last'), ...args], { env: environment() });
     expect((await save('--member', 'm3')).stderr).not.toContain('reached no majority');
     for (const name of ['m1', 'm2']) await polder('fail', name);
-    expect((await save()).stderr).toMatch(/1 key at revision 2.*m3 reached no majority/s);
+    await rm(pathTo('last'));
+    const stderr = expect.stringMatching(/1 key at revision 2.*m3 reached no majority.*--allow-stale/s);
+    await expect(save()).rejects.toMatchObject({ code: 2, stderr });
+    expect(JSON.parse(await polder('snapshot', 'status', pathTo('last'), '--json'))).toMatchObject({ keys: 1 });
+    expect((await save('--allow-stale')).stderr).toContain('m3 reached no majority');
     await stopCluster();
   });
 
