@@ -83,7 +83,7 @@ These are the settings of \`polder serve\`. \`npm run commands\` generates this 
 3. as a field of the JSON file that \`--config\` or \`POLDER_CONFIG\` names: \`{ "maxTxnOps": 256 }\`
 
 They take precedence in this order. A member reads its settings when it starts. It rejects unknown flags, unknown fields and invalid
-values, and warns about unknown variables that begin with \`POLDER_\`, except those that Kubernetes sets for a service.
+values, and a \`POLDER_\` variable that resembles a known one. It warns about other such variables, except those that Kubernetes sets for a service.
 
 ## Settings
 

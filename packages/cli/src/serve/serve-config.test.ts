@@ -57,16 +57,26 @@ test('warns about unknown environment variables, unless Kubernetes has set them'
     POLDER_CLIENT_PORT: 'tcp://10.0.0.8:2379',
   };
   expect(findUnknownVariables(knownVariables)).toEqual([]);
-  const unknownVariables = { POLDER_TRUSTED_CA: 'secret.crt', POLDER_LEASE_READS: 'true' };
+  const unknownVariables = { POLDER_RELEASE: 'secret', POLDER_LEASE_READS: 'true' };
   expect(findUnknownVariables({ ...knownVariables, ...unknownVariables })).toEqual(Object.keys(unknownVariables));
   const warnings: string[] = [];
   resolveServeConfig({ name: 'm1', data: 'x', members: MEMBER_LIST }, unknownVariables, (message) =>
     warnings.push(message),
   );
   expect(warnings).toEqual([
-    expect.stringContaining('Unknown environment variables: POLDER_TRUSTED_CA, POLDER_LEASE_READS.'),
+    expect.stringContaining('Unknown environment variables: POLDER_RELEASE, POLDER_LEASE_READS.'),
   ]);
   expect(warnings.join()).not.toContain('secret');
+});
+
+test.each([
+  ['POLDER_HOST_WHITLIST', 'POLDER_HOST_WHITELIST'],
+  ['POLDER_TRUSTED_CA', 'POLDER_TRUSTED_CA_FILE'],
+  ['POLDER_PEER_CERT', 'POLDER_PEER_CERT_FILE'],
+  ['POLDER_cert_file', 'POLDER_CERT_FILE'],
+])('refuses the variable %s, and names %s', (variable, meant) => {
+  const resolve = () => resolveServeConfig({ name: 'm1', data: 'x', members: MEMBER_LIST }, { [variable]: 'x' });
+  expect(resolve).toThrow(`Rename it to ${meant},`);
 });
 
 test('CORS origins may be an array or, as on the command line, a comma-separated string', () => {
