@@ -22,6 +22,22 @@ spec:
   ports:
     - { name: clients, port: 2379 }
 ---
+# Only members may reach the peer port, which gives access to everything. This needs a network plugin that enforces it.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: { name: polder }
+spec:
+  podSelector: { matchLabels: { app: polder } }
+  policyTypes: [Ingress]
+  ingress:
+    - from: [{ podSelector: { matchLabels: { app: polder } } }]
+      ports: [{ port: 2380 }]
+    # Clients in this namespace. Add a namespaceSelector for others.
+    - from: [{ podSelector: {} }]
+      ports: [{ port: 2379 }]
+    # Metrics and probes.
+    - ports: [{ port: 2381 }]
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: { name: polder }

@@ -78,9 +78,17 @@ describe('the alert rules', () => {
 
 describe('the deployment files', () => {
   const rules = readRepoFile('examples/operations/alerts.yml');
-  const pod = parseAllDocuments(readRepoFile('examples/deploy/kubernetes.yaml'))
-    .map((document) => document.toJS())
-    .find(({ kind }) => kind === 'StatefulSet').spec.template;
+  const objects = parseAllDocuments(readRepoFile('examples/deploy/kubernetes.yaml')).map((each) => each.toJS());
+  const findSpec = (kind: string) => objects.find((each) => each.kind === kind).spec;
+  const pod = findSpec('StatefulSet').template;
+
+  test('open the peer port only to members', () => {
+    const { podSelector, ingress } = findSpec('NetworkPolicy');
+    const { containerPort } = pod.spec.containers[0].ports.find(({ name }) => name === 'peers');
+    const admitting = ingress.filter(({ ports }) => ports?.some(({ port }) => port === containerPort) ?? true);
+    expect(admitting.map(({ from }) => from)).toEqual([[{ podSelector }]]);
+    expect(pod.metadata.labels).toMatchObject(podSelector.matchLabels);
+  });
 
   test('warn before a certificate expires', () => {
     expect(rules).toMatch(/polder_certificate_expires_seconds\S* - time\(\) </);
