@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { injectClock, VectorClock } from '@polder/core/clocks';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { CausalService, logEvent } from './causal-service.ts';
 
 const createService = () => new CausalService({ process: 'shop', file: join(temporaryDirectory(), 'shop.log') });
@@ -35,16 +35,16 @@ test('sends headers that a handler passes as name-value pairs', async () => {
   expect((await fetch(url)).headers.get('x-tag')).toBe('a, b');
 });
 
-test('counts the clocks that do not fit into a header, and warns once', async () => {
-  using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+test('ends the log when its clock does not fit into a header, and keeps serving', async () => {
   const service = createService();
   const url = await serve((_, response) => void response.end(), service);
   for (const release of ['a', 'b', 'c']) {
     const headers = {};
     const names = Array.from({ length: 200 }, (_, index) => [`orders-7d9f8b6c5-${release}${1_000 + index}#1`, 1]);
     injectClock(VectorClock.fromJson(Object.fromEntries(names)), headers);
-    await fetch(url, { headers });
+    expect((await fetch(url, { headers })).status).toBe(200);
   }
-  expect(service.counters.oversizedClocks).toBe(2);
-  expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('Restart'), { code: 'ClockTooLarge' });
+  expect(service.counters.oversizedClocks).toBe(1);
+  expect(service.failure).toMatchObject({ code: 'ClockLimit', message: expect.stringContaining('Restart') });
+  expect(service.log('later')).toBeNull();
 });

@@ -40,13 +40,9 @@ export interface CausalCounters {
   readonly malformedClocks: number;
   /** Number of received clocks that refer to an earlier incarnation of this process. Such clocks are ignored. */
   readonly forgottenPasts: number;
-  /** Number of messages sent without a clock, because it exceeded the header's limit. */
+  /** 1 if the log has ended because its clock exceeded the header's limit, and otherwise 0. */
   readonly oversizedClocks: number;
 }
-
-const OVERSIZED_WARNING =
-  'The vector clock no longer fits into a header, and is left out. From now on, the log may show a cause and its effect ' +
-  'as concurrent. Restart all services together with new logs, and use shorter process names.';
 
 const currentService = new AsyncLocalStorage<CausalService>();
 
@@ -194,8 +190,8 @@ export class CausalService {
   }
 
   /**
-   * Returns the headers that carry the clock. If the clock is too large, returns none. The receiver then misses some
-   * causal edges, but never records false ones.
+   * Returns the headers that carry the clock. If the clock is too large, the log ends, because it would go on to show
+   * causes and their effects as concurrent.
    */
   #clockHeaders(clock: VectorClock, existingHeaders: Headers): [string, string][] {
     const headers: Record<string, string> = {};
@@ -205,7 +201,11 @@ export class CausalService {
       injectClock(clock, headers, this.#propagation);
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
-      if (this.#oversizedClocks++ === 0) process.emitWarning(OVERSIZED_WARNING, { code: 'ClockTooLarge' });
+      this.#oversizedClocks++;
+      const message =
+        'The event log has ended, because its clock no longer fits into a header. Restart all services together with ' +
+        'new logs, and use shorter process names.';
+      this.#failure = new PolderError(error.code, message, { cause: error });
       return [];
     }
     return Object.entries(headers);
