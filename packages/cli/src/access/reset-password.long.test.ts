@@ -50,3 +50,11 @@ test('resets a lost root password, and can create another user with the root rol
   expect((await logIn(memberAfterReset, 'ops', 'too')).length).toBeGreaterThan(0);
   await memberAfterReset.close();
 });
+
+test.each(['new\n', 'new\r', 'first\nsecond'])(
+  'refuses the new password %j, which nobody could type',
+  async (password) => {
+    const config = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }], dataDirectory: temporaryDirectory() };
+    await expect(resetLostPassword(config, { name: 'root', password }, terminal)).rejects.toThrow('line break');
+  },
+);

@@ -24,6 +24,10 @@ export async function resetLostPassword(
   if (user === null || user.password === '') {
     throw new CommandError(ExitCode.usage, 'The new password is missing. Set --password-file or POLDER_PASSWORD.');
   }
+  if (/[\r\n]/.test(user.password + (alternativeUser?.password ?? ''))) {
+    const message = 'The new password contains a line break, so nothing was changed. Its file must have a single line.';
+    throw new CommandError(ExitCode.usage, message);
+  }
   checkOwner(config.dataDirectory);
   const member = await startMember({ ...config, logLevel: 'silent' });
   const signal = AbortSignal.timeout(TIMEOUT_MS);
