@@ -55,7 +55,6 @@ const ROOT_ONLY_RPCS: Record<string, Uint8Array> = {
   '/etcdserverpb.Maintenance/Downgrade': EMPTY,
   '/etcdserverpb.Auth/AuthEnable': EMPTY,
   '/etcdserverpb.Auth/AuthDisable': EMPTY,
-  '/etcdserverpb.Auth/AuthStatus': EMPTY,
   '/etcdserverpb.Auth/UserAdd': encode(rpc.AuthUserAddRequest, { name: 'bob', password: 'bob' }),
   '/etcdserverpb.Auth/UserGet': encode(rpc.AuthUserGetRequest, { name: 'root' }),
   '/etcdserverpb.Auth/UserList': EMPTY,
@@ -100,6 +99,7 @@ const USER_RPCS: Record<string, Uint8Array> = {
 };
 
 const PUBLIC_RPCS = [
+  '/etcdserverpb.Auth/AuthStatus',
   '/etcdserverpb.Auth/Authenticate',
   '/etcdserverpb.Maintenance/Status',
   '/polder.registers.v1.Registers/Status',
@@ -191,6 +191,11 @@ describe('gRPC', () => {
       expect(await tryCall(path, request)).toContain('user name is empty');
     },
   );
+
+  test('AuthStatus serves anybody, even with an invalid token', async () => {
+    for (const token of [undefined, 'unknown', annToken])
+      expect(await tryCall('/etcdserverpb.Auth/AuthStatus', EMPTY, token)).toBe('allowed');
+  });
 
   test('a watch is cancelled on creation if the caller lacks permission', async () => {
     for (const client of [anonymous, ann]) {

@@ -30,8 +30,10 @@ export function authMethods(store: Store, loginService: LoginService): [string, 
     commandMethod(store, 'AuthEnable', rpc.AuthEnableRequest, rpc.AuthEnableResponse, () => ({ do: 'enable' })),
     commandMethod(store, 'AuthDisable', rpc.AuthDisableRequest, rpc.AuthDisableResponse, () => ({ do: 'disable' })),
     unary(rpcPath('AuthStatus'), rpc.AuthStatusRequest, rpc.AuthStatusResponse, async (_, signal) => {
-      const { header, enabled, revision } = await executeAuthCommand(store, { do: 'status' }, 'status', signal);
-      return { header, enabled, authRevision: BigInt(revision) };
+      // Anybody may ask, as since etcd 3.7. A client that signs its own tokens needs the revision for them.
+      await store.readBarrier({ signal });
+      const { revision, isAuthEnabled, authRevision } = store.status();
+      return { header: responseHeader(store, revision), enabled: isAuthEnabled, authRevision: BigInt(authRevision) };
     }),
     unary(rpcPath('Authenticate'), rpc.AuthenticateRequest, rpc.AuthenticateResponse, async (request, signal) => {
       const token = await loginService.logIn(request.name, request.password, signal);

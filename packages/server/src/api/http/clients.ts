@@ -17,6 +17,8 @@ export interface Client extends Services {
 /** Maximum cached clients. They are cheap to recreate, so the cache is simply cleared when it is full. */
 const MAX_CACHED_CLIENTS = 1_000;
 const LOGIN_PATH = '/etcdserverpb.Auth/Authenticate';
+/** Answered for anybody, so an outdated token must not prevent it. */
+const AUTH_STATUS_PATH = '/etcdserverpb.Auth/AuthStatus';
 
 export class Clients {
   /** The anonymous client, which is used for all requests while authentication is off. */
@@ -41,7 +43,7 @@ export class Clients {
    * user.
    */
   authenticate(requester: Requester, serve: (client: Client) => void): void {
-    if (this.#access === null) return serve(this.anonymous);
+    if (this.#access === null || requester.path === AUTH_STATUS_PATH) return serve(this.anonymous);
     // A client that is logging in has no identity yet, so its password check is queued by its IP address.
     if (requester.path === LOGIN_PATH) return serve(this.#createLoginClient(this.#access, requester));
     const caller = identify(this.#access, requester);
