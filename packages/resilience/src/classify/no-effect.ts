@@ -26,15 +26,17 @@ function isProof(error: unknown, walk: { remainingCount: number }): boolean {
   const areCausesProofs = (): boolean => causes.every((cause) => isProof(cause, walk));
   // The cause of a policy's rejection is the failure of the attempt before it.
   if (isResilienceError(error)) return classify({ ok: false, error }) === 'rejectedLocally' && areCausesProofs();
-  const isRejected = isRejection(error);
+  // A message may quote anything, such as the body of a response. So it can refute a proof, but not give one.
+  const { message } = error as Fields;
+  if (typeof message === 'string' && isRejection(error, message) === false) return false;
+  const isRejected = isRejection(error, '');
   if (isRejected === undefined) return causes.length > 0 && areCausesProofs();
   return isRejected && !causes.some((cause) => getTraits(classify({ ok: false, error: cause })).isAmbiguous);
 }
 
 /** Whether the error itself says that the request was rejected or never sent. Undefined leaves that to its causes. */
-function isRejection(error: object): boolean | undefined {
-  const { name, code, message, syscall } = error as Fields;
-  const text = typeof message === 'string' ? message : '';
+function isRejection(error: object, text: string): boolean | undefined {
+  const { name, code, syscall } = error as Fields;
   // gRPC also reports RESOURCE_EXHAUSTED for a response that is too large.
   if (classifyGrpc(error) === 'limited') return false;
   // The target's answer comes first, because its message may quote a connection error of the target's own.
@@ -43,7 +45,9 @@ function isRejection(error: object): boolean | undefined {
   const status = getErrorStatus(error, text);
   if (status === 503) return retryAfterOf({ ok: false, error }) === undefined ? undefined : true;
   if (status !== undefined) return REJECTION_CLASSES.has(classifyStatus(status, 'unknown'));
-  const connection = classifyConnectionError(name, code, text);
+  // gRPC's own client writes the reason for UNAVAILABLE only into the message.
+  const reason = classifyGrpc(error) === 'unavailable' ? String((error as Fields)['message']) : text;
+  const connection = classifyConnectionError(name, code, reason);
   // A host can also become unreachable on an established connection.
   return connection === undefined ? undefined : connection === 'refused' && syscall !== 'read' && syscall !== 'write';
 }

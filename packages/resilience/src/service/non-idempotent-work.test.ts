@@ -62,6 +62,8 @@ describe.each<[string, Run]>([
     ['a 503 without Retry-After', returning(503)],
     ['a 500 that quotes a refused connection', throwing(error(QUOTE, { response: { status: 500 } }))],
     ['a 503 that quotes a refused connection', throwing(error(`HTTP 503: ${QUOTE}`))],
+    ['a message that only quotes a refused connection', throwing(error(`Payment failed: 500 ${QUOTE}`))],
+    ['a message that only quotes a 429', throwing(error('Request failed with status code 429'))],
     ['gRPC INTERNAL that quotes a refused connection', throwing(error(QUOTE, { code: 13, metadata: {} }))],
     ['gRPC RESOURCE_EXHAUSTED', throwing(error('Received message larger than max', { code: 8, metadata: {} }))],
     ["a store's unknown outcome", throwing(error(QUOTE, { code: 'NoAnswer', outcome: 'unknown' }))],
