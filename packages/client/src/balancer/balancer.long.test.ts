@@ -260,6 +260,7 @@ describe('registered services', () => {
     [{ address: '::1:8123' }, '"::1:8123" is not a valid backend address'],
     [{ host: 'api', port: 8123 }, 'has no "address"'],
     [{ address: 'api', port: 'http' }, '"api:http" is not a valid backend address'],
+    [{ address: 'api', port: '' }, 'has an empty "port"'],
     [{ address: '::', port: 8123 }, '"::" with port 8123 names no machine'],
   ])('if only %j is registered, a call names that entry until it is gone', async (value, reason) => {
     const { push, source } = createServiceStream();
