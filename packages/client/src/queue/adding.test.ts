@@ -62,11 +62,30 @@ test('a value that JSON would empty is rejected with its path', async () => {
   expect(await queue.waiting()).toMatchObject([{ value: [{}, 'set'] }]);
 });
 
+test('a progress that JSON changes does not fail its job', async () => {
+  const { store } = startVirtualStore();
+  const queue = store.queue('a');
+  await queue.add(1);
+  const { promise: running, resolve } = Promise.withResolvers<unknown>();
+  const stop = new AbortController();
+  const worker = queue.work(
+    async ({ report }) => {
+      await report({ percent: Number.NaN });
+      resolve(await queue.running());
+    },
+    { signal: stop.signal },
+  );
+  expect(await running).toMatchObject([{ progress: { percent: null } }]);
+  stop.abort();
+  await worker;
+});
+
 test.each([
   ['an Error', Object.assign(new TypeError('declined'), { code: 402 })],
   ['an Error', new DOMException('declined')],
   ['an Error', runInNewContext('new Error("declined")')],
   ['a promise', Promise.resolve(1)],
+  ['a promise', Object.create(Promise.prototype, { [Symbol.toStringTag]: { value: 'Object' } })],
   ['NaN', Number.NaN],
   ['-Infinity', -Infinity],
   ['an invalid Date', new Date('never')],

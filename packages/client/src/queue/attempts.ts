@@ -158,7 +158,7 @@ export class AttemptRunner<T> {
         running.postponedMs = toMilliseconds(duration, 'The argument of postpone');
       },
       report: async (progress) => {
-        const write = put(progressKey(claimList.key, position), toJson(progress));
+        const write = put(progressKey(claimList.key, position), toJson(progress, true));
         const { signal } = claimList.registration.heldKey;
         try {
           await retryUntilAnswered(this.#context, signal, (limits) =>

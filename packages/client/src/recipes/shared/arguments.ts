@@ -2,6 +2,7 @@
 import { describeType, misuseError } from '../../support/error.ts';
 
 const JSON_TYPES = ['Object', 'Array', 'String', 'Number', 'Boolean'];
+const COLLECTION_LOSS = 'a Map or a Set. Use an object or an array';
 
 export function checkName(name: string, subject: string): void {
   if (typeof name !== 'string' || name === '')
@@ -10,8 +11,11 @@ export function checkName(name: string, subject: string): void {
     throw misuseError(`${subject} has a name with a lone surrogate, which UTF-8 cannot store. Use toWellFormed().`);
 }
 
-/** Rejects a value whose contents JSON would drop, and names its path. */
-export function toJson(value: unknown): string {
+/**
+ * Rejects a value whose contents JSON would drop, and names its path. A value that is only displayed is no reason to
+ * fail, unless it has a Map or a Set.
+ */
+export function toJson(value: unknown, isOnlyDisplayed = false): string {
   const paths = new Map<unknown, string>();
   function check(this: Record<string, unknown>, key: string, field: unknown): unknown {
     if (typeof field !== 'object' && (typeof field !== 'number' || Number.isFinite(field))) return field;
@@ -20,7 +24,7 @@ export function toJson(value: unknown): string {
     // The `toJSON` of an invalid Date returns null.
     const isInvalidDate = field === null && typeName(this[key]) === 'Date';
     const loss = isInvalidDate ? 'an invalid Date. Check how it was parsed' : describeLoss(field);
-    if (loss !== null) throw new Error(`${path} is ${loss}.`);
+    if (isOnlyDisplayed ? loss === COLLECTION_LOSS : loss !== null) throw new Error(`${path} is ${loss}.`);
     return field;
   }
   let json: string | undefined;
@@ -41,10 +45,10 @@ function describeLoss(field: object | number | null): string | null {
   if (typeof field === 'number') return `${field}. Use a finite number, a string or null`;
   const type = typeName(field);
   if (type === 'Error' || field instanceof Error) return 'an Error. Pass its message, and other fields that are needed';
-  if (type === 'Promise') return 'a promise. Await it';
+  if (typeof Object(field).then === 'function') return 'a promise. Await it';
   if (field === null || JSON_TYPES.includes(type) || Object(field).size === 0 || Object(field).length === 0)
     return null;
-  if (type === 'Map' || type === 'Set') return 'a Map or a Set. Use an object or an array';
+  if (type === 'Map' || type === 'Set') return COLLECTION_LOSS;
   // Built-in objects, such as a RegExp or Headers, keep their contents out of sight.
   return Object.keys(field).length === 0 ? `an instance of ${type}. Use a string, an object or an array` : null;
 }
