@@ -478,10 +478,18 @@ describe('a request saves only its changes', () => {
     [
       'create one object',
       {},
-      (s) => (s.cart = { milk: 1 }),
-      (s) => (s.cart = { tea: 1 }),
-      { cart: { milk: 1, tea: 1 } },
+      (s) => (s.order = { id: 1, isPaid: true }),
+      (s) => (s.order = { id: 2 }),
+      { order: { id: 2 } },
     ],
+    [
+      'replace one object',
+      { tenant: { id: 'a', role: 'viewer' } },
+      (s) => (s.tenant = { id: 'c', role: 'admin' }),
+      (s) => (s.tenant = { id: 'b', role: 'viewer' }),
+      { tenant: { id: 'b', role: 'viewer' } },
+    ],
+    ['log out and in', { user: { id: 1 } }, (s) => delete s.user, (s) => (s.user = { id: 2 }), { user: { id: 2 } }],
     [
       'empty and fill a cart',
       { cart: { milk: 1 } },
@@ -495,7 +503,7 @@ describe('a request saves only its changes', () => {
       'use the names of Object.prototype',
       { cart: {} },
       (s) => (s.cart.constructor = 1),
-      (s) => (s.cart = JSON.parse('{"__proto__":2}')),
+      (s) => Object.defineProperty(s.cart, '__proto__', { value: 2, enumerable: true }),
       JSON.parse('{"cart":{"constructor":1,"__proto__":2}}'),
     ],
   ])('two requests that %s are merged', async (_, initial, changeFast, changeSlow, expected) => {

@@ -1,5 +1,6 @@
 /** `@polder/client/express-session`: a store for express-session on the registers (docs/guides/sessions.md). */
 /* oxlint-disable typescript/no-misused-promises -- `Store` ignores the results, and `#run` handles their rejections. */
+
 import expressSession, { type SessionData, type Store } from 'express-session';
 import { callListenerSafely } from '../recipes/shared/user-callbacks.ts';
 import { isTransient } from '../registers/call.ts';
@@ -8,9 +9,10 @@ import type { Duration } from '../store/types.ts';
 import { toMilliseconds } from '../support/duration.ts';
 import { argumentTypeError, ClientError, misuseError } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';
+import { listObjects } from './merge.ts';
 import { PendingLogouts } from './pending-logouts.ts';
 import { noteSave } from './save-first.ts';
-import { type Origin, SessionCall, type SessionOperation, type SessionSettings } from './sessions.ts';
+import { type Origin, type OwnSession, SessionCall, type SessionOperation, type SessionSettings } from './sessions.ts';
 
 export { saveFirst } from './save-first.ts';
 
@@ -106,7 +108,15 @@ export class RegisterStore extends expressSession.Store {
       if (save === null || endsAtMs <= Date.now() || this.#pendingLogouts.has(id)) return null;
       const { version, finalMs } = save;
       const json = JSON.stringify(save.data);
-      this.#origins.set(save.data, { id, version, finalMs, endsAtMs, ownJson: json, storedJson: json });
+      this.#origins.set(save.data, {
+        id,
+        version,
+        finalMs,
+        endsAtMs,
+        ownJson: json,
+        storedJson: json,
+        objects: listObjects(save.data),
+      });
       // A touch does not rewrite the cookie, and a later save takes its deadline from it.
       const { cookie } = save.data as { cookie?: { expires?: unknown } };
       if (typeof cookie?.expires === 'string' && endsAtMs > save.endsAtMs)
@@ -121,14 +131,17 @@ export class RegisterStore extends expressSession.Store {
    */
   set(id: string, session: SessionData, callback?: Callback): Promise<void> {
     // The caller may change the session as soon as this method has returned.
-    const snapshot = (async (): Promise<object> => JSON.parse(JSON.stringify(session)))();
+    const snapshot = (async (): Promise<OwnSession> => ({
+      data: JSON.parse(JSON.stringify(session)),
+      objects: listObjects(session),
+    }))();
     snapshot.catch(() => undefined);
     const result = this.#run('set', id, undefined, async (call) => {
-      const data = await snapshot;
+      const own = await snapshot;
       const origin = this.#findOrigin(id, session);
       const getTtlMs = (merged: object): number =>
-        this.#getTtlMs(merged === data ? session : this.#presentLike(session, id, merged));
-      const saved = this.#pendingLogouts.has(id) ? null : await call.save(id, data, getTtlMs, origin);
+        this.#getTtlMs(merged === own.data ? session : this.#presentLike(session, id, merged));
+      const saved = this.#pendingLogouts.has(id) ? null : await call.save(id, own, getTtlMs, origin);
       if (saved === null && origin === undefined)
         throw misuseError(
           'Nothing was stored, because this ID was destroyed or has reached maxLifetime, which is final. Use a new ID, or keep entries with fixed keys in another store.',

@@ -6,6 +6,25 @@ type Fields = Readonly<Record<string, unknown>>;
 /** express-session recomputes `originalMaxAge` from two readings of the clock, so it drifts without being changed. */
 const MAX_AGE_DRIFT_MS = 1_000;
 
+/** The nested objects of a session, by path. They tell a change within an object from the assignment of another one. */
+export type ObjectsByPath = ReadonlyMap<string, object>;
+
+export function listObjects(parent: object, parentPath = '', objects = new Map<string, object>()): ObjectsByPath {
+  for (const [name, value] of Object.entries(parent)) {
+    if (!isRecord(value) || 'toJSON' in value) continue;
+    const path = toPath(parentPath, name);
+    listObjects(value, path, objects.set(path, value));
+  }
+  return objects;
+}
+
+function toPath(parentPath: string, name: string): string {
+  return parentPath + JSON.stringify(name);
+}
+
+/** Whether the request still has the object at this path that it had at first. */
+type IsKept = (path: string) => boolean;
+
 /**
  * Applies a request's changes to the stored session.
  *
@@ -13,9 +32,10 @@ const MAX_AGE_DRIFT_MS = 1_000;
  * @param own The session as the request has it now. It is returned itself if nobody else has changed anything.
  * @param stored The latest save.
  */
-export function mergeSession(base: Fields, own: Fields, stored: Fields): Fields {
+export function mergeSession(base: Fields, own: Fields, stored: Fields, isKept: IsKept): Fields {
   if (isDeepStrictEqual(base, stored)) return own;
-  const merged = mergeFields(base, own, stored);
+  // express-session replaces the cookie's object when it loads a session.
+  const merged = mergeFields(base, own, stored, '', (path) => path === toPath('', 'cookie') || isKept(path));
   const { cookie } = merged;
   if (!isRecord(cookie)) return merged;
   // Each request renews `expires`, so only `originalMaxAge` shows who has changed the lifetime.
@@ -24,22 +44,22 @@ export function mergeSession(base: Fields, own: Fields, stored: Fields): Fields 
   return { ...merged, cookie: { ...cookie, ...lifetime } };
 }
 
-function mergeFields(base: Fields, own: Fields, stored: Fields): Fields {
+function mergeFields(base: Fields, own: Fields, stored: Fields, path: string, isKept: IsKept): Fields {
   const names = new Set([...Object.keys(stored), ...Object.keys(own)]);
   const entries = [...names].map((name) => [
     name,
-    mergeValue(getField(base, name), getField(own, name), getField(stored, name)),
+    mergeValue(getField(base, name), getField(own, name), getField(stored, name), toPath(path, name), isKept),
   ]);
   return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
 }
 
 /** Undefined stands for an absent field. */
-function mergeValue(base: unknown, own: unknown, stored: unknown): unknown {
+function mergeValue(base: unknown, own: unknown, stored: unknown, path: string, isKept: IsKept): unknown {
   if (isDeepStrictEqual(base, own)) return stored;
-  if (!isRecord(own)) return own;
-  if (isRecord(stored)) return mergeFields(isRecord(base) ? base : {}, own, stored);
+  // An assigned object is one value. Mixed with another, it could give one tenant the role from the other.
+  if (!isRecord(own) || !isRecord(base) || !isKept(path)) return own;
   // A change within an object does not bring it back: `user.lastSeen` must not undo `delete session.user`.
-  return isRecord(base) ? stored : own;
+  return isRecord(stored) ? mergeFields(base, own, stored, path, isKept) : stored;
 }
 
 interface Lifetime {

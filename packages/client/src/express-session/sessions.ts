@@ -3,7 +3,7 @@ import type { RegisterResult, RegisterSession, Registers } from '../store/regist
 import type { Duration } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { groupSessions, type Save, StoredSession, sessionPrefix, type Touch } from './layout.ts';
-import { mergeSession } from './merge.ts';
+import { mergeSession, type ObjectsByPath } from './merge.ts';
 
 /** A save is kept for this many times its `ttl`, so that only an occasional touch has to copy it. */
 const RETENTION_FACTOR = 2;
@@ -26,6 +26,14 @@ export interface Origin extends Pick<Save, 'version' | 'finalMs'> {
   readonly ownJson: string;
   /** The session as it was stored. After a save, it may have changes of others, which the request does not see. */
   readonly storedJson: string;
+  readonly objects: ObjectsByPath;
+}
+
+/** A session as a request passes it. */
+export interface OwnSession {
+  /** A copy through JSON. */
+  readonly data: object;
+  readonly objects: ObjectsByPath;
 }
 
 export interface SessionSettings {
@@ -78,7 +86,7 @@ export class SessionCall {
    */
   async save(
     id: string,
-    own: object,
+    own: OwnSession,
     getTtlMs: (data: object) => number,
     origin: Origin | undefined,
   ): Promise<Origin | null> {
@@ -86,7 +94,7 @@ export class SessionCall {
     const nowMs = Date.now();
     const finalMs = Math.min(previous?.finalMs ?? nowMs + this.#settings.maxLifetimeMs, origin?.finalMs ?? Infinity);
     if (isRevoked || finalMs <= nowMs) return null;
-    const data = origin === undefined ? own : applyChanges(own, origin, previous);
+    const data = origin === undefined ? own.data : applyChanges(own, origin, previous);
     const ttlMs = getTtlMs(data);
     // The save must outlive the older ones, also a copy that a concurrent touch is writing.
     const keptUntilMs = Math.max(othersKeptUntilMs, retainUntilMs(Math.max(ttlMs, previous?.ttlMs ?? 0), nowMs));
@@ -98,8 +106,9 @@ export class SessionCall {
       version,
       finalMs,
       endsAtMs: save.endsAtMs,
-      ownJson: JSON.stringify(own),
+      ownJson: JSON.stringify(own.data),
       storedJson: JSON.stringify(data),
+      objects: own.objects,
     };
   }
 
@@ -166,10 +175,11 @@ export class SessionCall {
   }
 }
 
-function applyChanges(own: object, origin: Origin, latest: Save | null): object {
+function applyChanges({ data, objects }: OwnSession, origin: Origin, latest: Save | null): object {
   // Without a majority, the member may lack the save that the request knows.
   const stored = latest !== null && latest.version >= origin.version ? latest.data : JSON.parse(origin.storedJson);
-  return mergeSession(JSON.parse(origin.ownJson), own as Record<string, unknown>, stored);
+  const isKept = (path: string): boolean => objects.has(path) && objects.get(path) === origin.objects.get(path);
+  return mergeSession(JSON.parse(origin.ownJson), data as Record<string, unknown>, stored, isKept);
 }
 
 function retainUntilMs(ttlMs: number, nowMs: number): number {
