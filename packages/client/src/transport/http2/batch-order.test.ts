@@ -38,7 +38,13 @@ function setUp() {
     const nested: StoreTxn = { type: 'txn', compare: [], success: [], failure: [request] };
     return batcher.sendInOrder({ ...nested, success: [nested], failure: [] }, options, () => send([id]));
   };
-  return { inFlight, start };
+  const scan = (id: number) => {
+    const range = { type: 'range', key: Uint8Array.of(1), rangeEnd: Uint8Array.of(9) } as StoreRequest;
+    return batcher.sendInOrder({ type: 'txn', compare: [], success: [range], failure: [] }, LONG_TIMEOUT, () =>
+      send([id]),
+    );
+  };
+  return { inFlight, start, scan };
 }
 
 const writes = fc
@@ -92,6 +98,18 @@ test('txns on one key do not wait for each other’s responses, or for writes to
   await nextTick();
   expect(inFlight.flatMap(({ ids }) => ids).toSorted((a, b) => a - b)).toEqual([0, 1, 2, 3]);
   for (const { answer } of inFlight) answer();
+  await Promise.all(calls);
+});
+
+test('a txn that reads a range waits for the earlier writes in it, and holds back no later ones', async () => {
+  const { inFlight, start, scan } = setUp();
+  const calls = [start({ type: 'put', from: 2, to: 3 }, 0), scan(1), start({ type: 'put', from: 3, to: 4 }, 2)];
+  await nextTick();
+  expect(inFlight.map(({ ids }) => ids)).toEqual([[0], [2]]);
+  for (const { answer } of inFlight.splice(0)) answer();
+  await nextTick();
+  expect(inFlight.map(({ ids }) => ids)).toEqual([[1]]);
+  inFlight[0]?.answer();
   await Promise.all(calls);
 });
 

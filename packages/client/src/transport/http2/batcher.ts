@@ -92,6 +92,10 @@ export class Batcher {
       const remainingMs = Math.ceil(deadlineMs - systemClock.monotonicMs());
       if (remainingMs <= 0) throw this.#sender.timeoutError(timeoutMs, 'notApplied');
       return await send({ ...options, timeout: remainingMs });
+    } catch (error) {
+      // The message must name the caller's timeout, and not what was left of it.
+      const isTimeout = error instanceof ClientError && error.code === 'Timeout';
+      throw isTimeout ? this.#sender.timeoutError(timeoutMs, error.outcome) : error;
     } finally {
       end();
     }
@@ -225,8 +229,13 @@ function isWrite({ written }: QueuedCall): boolean {
 }
 
 function listKeys(request: StoreRequest): KeyOrInterval[] {
-  if (request.type !== 'txn') return [toKeyOrInterval(request)];
-  return [...request.compare.map(toKeyOrInterval), ...[...request.success, ...request.failure].flatMap(listKeys)];
+  if (request.type !== 'txn') return [request.type === 'range' ? toReadKeys(request) : toKeyOrInterval(request)];
+  return [...request.compare.map(toReadKeys), ...[...request.success, ...request.failure].flatMap(listKeys)];
+}
+
+function toReadKeys(range: Parameters<typeof toKeyOrInterval>[0]): KeyOrInterval {
+  const part = toKeyOrInterval(range);
+  return typeof part === 'string' ? part : { ...part, isScan: true };
 }
 
 function toCallTimeoutMs({ timeout = TIMEOUT_MS }: RequestOptions): number {

@@ -1,4 +1,4 @@
-import { isRead, type LeaseOptions, type StoreRequest, type StoreResponse } from '../../store/basic-store.ts';
+import { type LeaseOptions, type StoreRequest, type StoreResponse } from '../../store/basic-store.ts';
 import { requestLease } from '../../store/lease.ts';
 import type { Lease, RequestOptions } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
@@ -75,6 +75,6 @@ export class GrpcTransport extends RemoteTransport {
 }
 
 function bypassesBatcher(request: StoreRequest, options: { readonly allowStale?: boolean | undefined }): boolean {
-  if (request.type === 'txn') return URGENT in options || isRead(request);
+  if (request.type === 'txn') return URGENT in options;
   return request.type === 'range' && (options.allowStale === true || request.revision !== undefined);
 }

@@ -9,6 +9,11 @@ const UNBOUNDED = '\u0100';
 interface Interval {
   readonly from: string;
   readonly to: string;
+  /**
+   * Whether the interval is only read. It then holds back no later request, or all writes under a prefix would take turns
+   * with its readers.
+   */
+  readonly isScan?: boolean;
 }
 
 export type KeyOrInterval = string | Interval;
@@ -23,6 +28,7 @@ export function toKeyOrInterval({ key, rangeEnd }: Pick<KeyRange, 'key'> & Parti
 export class KeySet {
   readonly keys = new Set<string>();
   readonly intervals: Interval[] = [];
+  readonly scans: Interval[] = [];
 
   constructor(parts: readonly KeyOrInterval[] = []) {
     for (const part of parts) this.add(part);
@@ -30,7 +36,7 @@ export class KeySet {
 
   add(part: KeyOrInterval): void {
     if (typeof part === 'string') this.keys.add(part);
-    else this.intervals.push(part);
+    else (part.isScan === true ? this.scans : this.intervals).push(part);
   }
 
   overlaps(part: KeyOrInterval): boolean {
@@ -55,8 +61,8 @@ export class WriteOrder {
    * `txn` waits only until an earlier `txn` is sent, as without batching. Otherwise all that check one lock would take a
    * round trip each. `send` must not reject.
    */
-  async run({ keys, intervals }: KeySet, isTxn: boolean, send: () => Promise<void>): Promise<void> {
-    const earlier = [...this.#findEarlier(keys, intervals)];
+  async run({ keys, intervals, scans }: KeySet, isTxn: boolean, send: () => Promise<void>): Promise<void> {
+    const earlier = [...this.#findEarlier(keys, [...intervals, ...scans])];
     const sent = Promise.withResolvers<void>();
     const ended = Promise.withResolvers<void>();
     const request = { isTxn, sent: sent.promise, ended: ended.promise };
@@ -84,7 +90,7 @@ export class WriteOrder {
       if (!parts.some((part) => overlaps(interval, part))) continue;
       earlier.add(request);
       // Whoever overlaps a covered interval waits for the new request, and so for this one too.
-      if (intervals.some(({ from, to }) => from <= interval.from && interval.to <= to))
+      if (intervals.some(({ from, to, isScan }) => isScan !== true && from <= interval.from && interval.to <= to))
         this.#byInterval.delete(interval);
     }
     return earlier;
