@@ -101,3 +101,11 @@ test.each([
   await expect(write(gateway)).rejects.toMatchObject({ neverSent: true });
   expect(secrets).toEqual([]);
 });
+
+test('a client without a user needs only the paths of the keys', async () => {
+  const gateway = await startGateway(({ url = '' }, response) =>
+    response.writeHead(url.startsWith('/v3/kv/') ? 200 : 403).end(answerAs(1)),
+  );
+  await write(gateway);
+  await expect(gateway.checkHealth(60_000)).resolves.toBeUndefined();
+});

@@ -90,12 +90,15 @@ export class Gateway implements Connection {
   /** Throws a GrpcError unless the member has a leader and accepts the user's credentials. */
   async checkHealth(timeoutMs = PROBE_TIMEOUT_MS): Promise<void> {
     // The URL may lead elsewhere than at the last login. A new login makes this check itself.
-    if (this.#authHeaders !== null) await this.#checkCluster(timeoutMs);
+    if (this.#user !== undefined && this.#authHeaders !== null) await this.#checkCluster(timeoutMs);
     try {
       await this.call('/etcdserverpb.KV/Range', encodeJson({ key: FIRST_KEY, countOnly: true }), { timeoutMs }, true);
     } catch (error) {
+      const code = error instanceof GrpcError ? classifyFailure(error).code : null;
+      // This error ends the client's loops, so it counts only if it comes from its own cluster.
+      if (code === 'Unauthenticated' && this.#user === undefined) await this.#checkCluster(timeoutMs);
       // A permission error means that authentication has succeeded.
-      if (!(error instanceof GrpcError) || classifyFailure(error).code !== 'PermissionDenied') throw error;
+      if (code !== 'PermissionDenied') throw error;
     }
   }
 
@@ -118,7 +121,9 @@ export class Gateway implements Connection {
       );
     } catch (cause) {
       // Another cluster's status code could falsely suggest that the credentials are invalid.
-      throw new GrpcError(GrpcCode.unavailable, this.#toGrpcError(cause).message, { neverSent: true, cause });
+      const reason = this.#toGrpcError(cause).message;
+      const advice = cause instanceof OtherClusterError ? '' : ' (a login needs /v3/maintenance/status or /v3/watch)';
+      throw new GrpcError(GrpcCode.unavailable, reason + advice, { neverSent: true, cause });
     } finally {
       checkController.release();
       checkController.abort();
@@ -141,10 +146,10 @@ export class Gateway implements Connection {
   }
 
   async #logIn(): Promise<Headers> {
+    if (this.#user === undefined) return {};
     const limits = { timeoutMs: LOGIN_TIMEOUT_MS, headersTimeoutMs: LOGIN_TIMEOUT_MS };
     try {
       await this.#checkCluster(LOGIN_TIMEOUT_MS);
-      if (this.#user === undefined) return {};
       const { name, password } = this.#user;
       const body = await this.#post('auth/authenticate', encodeJson({ name, password }), {}, limits);
       return { authorization: String(decodeJson(body)['token']) };
