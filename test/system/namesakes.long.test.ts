@@ -96,7 +96,7 @@ describe.each([
   });
 });
 
-test('a lock is not taken in the other cluster, and StillRetrying names that cluster', async () => {
+test('a lock is not taken in the other cluster, and StillRetrying and timeouts name that cluster', async () => {
   const { url, own, other, leadTo, explanation, warn } = await startTwoClusters({});
   await using store = await connect([url], PATIENT);
   leadTo(other);
@@ -104,6 +104,9 @@ test('a lock is not taken in the other cluster, and StillRetrying names that clu
   await expect
     .poll(() => warn.mock.calls, POLLING)
     .toContainEqual([expect.stringMatching(explanation), { code: 'StillRetrying' }]);
+  const limits = { timeout: '200ms' };
+  await expect(store.lock('other', limits)).rejects.toThrow(explanation);
+  await expect(store.queue('jobs').add(1, limits)).rejects.toThrow(explanation);
   leadTo(own);
   await using held = await lock;
   expect(held.signal.aborted).toBe(false);

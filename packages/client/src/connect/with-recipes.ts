@@ -13,6 +13,7 @@ import { register } from '../recipes/register.ts';
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import { HealthProbe } from '../recipes/shared/health-probe.ts';
 import { watchValue } from '../recipes/value.ts';
+import { TransportStore } from '../store/basic-store.ts';
 import { CommitMarkers } from '../store/commit-markers.ts';
 import { findObserver } from '../store/simulator.ts';
 import { transact } from '../store/transact.ts';
@@ -60,6 +61,7 @@ export function withRecipes(basicStore: BasicStore, clock: Clock = systemClock):
     clock,
     closeSignal: closeController.signal,
     pendingWork: new Set(),
+    findConnectFailure: () => TransportStore.findConnectFailure(basicStore),
   };
   const markers = new CommitMarkers(store, () => clock.random());
   const queues = new Queues(context);

@@ -4,7 +4,7 @@
  */
 import { getRoundTrips, type RecipeContext } from '../recipes/shared/context.ts';
 import type { Transaction } from '../store/types.ts';
-import { abortError, unlessAborted, withDeadline } from '../support/deadline.ts';
+import { abortError, explainTimeout, unlessAborted, withDeadline } from '../support/deadline.ts';
 import { ClientError, type ErrorCode } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { OUTCOME_UNKNOWN_ADVICE } from './entries.ts';
@@ -142,9 +142,8 @@ export class AddBatcher {
       remainingMs = progressMs() + Math.max(DEFAULT_TIMEOUT_MS, neededMs) - clock.monotonicMs();
     } while (call.timeoutMs === undefined && remainingMs > 0);
     const waitedMs = call.timeoutMs ?? Math.round(clock.monotonicMs() - calledAtMs);
-    controller.abort(
-      new ClientError('Timeout', 'unknown', `No member responded within ${waitedMs} ms. ${OUTCOME_UNKNOWN_ADVICE}`),
-    );
+    const message = `No member responded within ${waitedMs} ms. ${OUTCOME_UNKNOWN_ADVICE}`;
+    controller.abort(explainTimeout(this.#context, new ClientError('Timeout', 'unknown', message)));
   }
 
   #abandon(add: PendingAdd): void {

@@ -78,6 +78,8 @@ export interface Transport {
   readonly closeSignal: AbortSignal;
   /** Whether `call` reads a request's bytes only before it returns, so that a large value needs no copy. */
   readonly encodesAtOnce: boolean;
+  /** Why the transport has no connection, if it has none. */
+  readonly connectFailure?: Error | null;
   /** Sends a request. Failures that are known to have had no effect are retried until the timeout. */
   call(
     request: StoreRequest,
@@ -110,6 +112,11 @@ export class TransportStore implements BasicStore {
   constructor(transport: Transport, prefix = '') {
     this.#transport = transport;
     this.#keyspace = new Keyspace(prefix);
+  }
+
+  /** Returns why `store` has no connection, or null. */
+  static findConnectFailure(store: BasicStore): Error | null {
+    return (#transport in store && store.#transport.connectFailure) || null;
   }
 
   async get(key: Bytes, options: Parameters<BasicStore['get']>[1] = {}): Promise<GetResult> {

@@ -11,16 +11,32 @@ export interface Deadline {
   readonly createTimeoutError?: () => ClientError;
 }
 
+interface Environment {
+  readonly clock: Clock;
+  readonly closeSignal?: AbortSignal;
+  /** Returns why the store has no connection, or null. */
+  readonly findConnectFailure?: () => Error | null;
+}
+
+/** Adds the likely cause to a timeout, such as an address that leads to another cluster. */
+export function explainTimeout({ findConnectFailure }: Environment, error: ClientError): ClientError {
+  const cause = findConnectFailure?.() ?? null;
+  if (cause !== null) Object.assign(error, { message: `${error.message} Last error: ${cause.message}.`, cause });
+  return error;
+}
+
 /** Calls `work` with a signal that aborts when the caller's signal aborts, the timeout expires, or the store closes. */
 export async function withDeadline<T>(
-  { clock, closeSignal }: { readonly clock: Clock; readonly closeSignal?: AbortSignal },
+  environment: Environment,
   { signal, timeoutMs, createTimeoutError }: Deadline,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
+  const { clock, closeSignal } = environment;
   const controller = new LinkedController(closeSignal, signal);
   if (timeoutMs !== null) {
     void clock.sleep(timeoutMs, controller.signal).then(() => {
-      if (!controller.signal.aborted) controller.abort(createTimeoutError?.());
+      if (!controller.signal.aborted)
+        controller.abort(createTimeoutError && explainTimeout(environment, createTimeoutError()));
     });
   }
   try {
@@ -34,7 +50,7 @@ export async function withDeadline<T>(
 
 /** Settles like `promise`, or resolves with undefined where `withDeadline` would abort. */
 export function waitAtMost<T>(
-  environment: Parameters<typeof withDeadline>[0],
+  environment: Environment,
   deadline: Deadline,
   promise: T,
 ): Promise<Awaited<T> | undefined> {
