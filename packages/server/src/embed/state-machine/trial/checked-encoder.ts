@@ -1,6 +1,6 @@
 /**
- * Encodes states for snapshots. A snapshot replaces the log, so a state with values that JSON changes is first restored
- * on trial, into a machine of its own.
+ * Encodes states for snapshots. A snapshot replaces the log, so a state with values that a snapshot changes is first
+ * restored on trial, into a machine of its own.
  */
 import { getHeapStatistics } from 'node:v8';
 import { asError } from '../../../base/errors.ts';
@@ -18,13 +18,15 @@ import { Comparison, type Difference } from './comparison.ts';
 const HEAP_BYTES_PER_BYTE = 32;
 /** A trial may fill this fraction of the heap, which stays below the limit at which commands are rejected. */
 const MAX_HEAP_FRACTION = 0.7;
+/** A trial of a smaller snapshot is cheap, and so is repeated: a known kind of value may turn up in a new place. */
+const MAX_ALWAYS_TRIED_BYTES = 256 * 1024;
 
 /** In the `compatible` and `canonical` formats, dates and the other `EXACT_KINDS` have their JSON form. */
 const FORMATS = { exact: ['exact'], compatible: ['graph'], canonical: CANONICAL_MODES } as const;
 type Format = keyof typeof FORMATS;
 /** Work in small steps, each of which yields no bytes. */
 type Steps<Result> = Generator<Uint8Array, Result>;
-type Machine<State> = Pick<ReplicatedStateMachine<never, unknown, State, unknown>, 'snapshot' | 'restore'>;
+export type Machine<State> = Pick<ReplicatedStateMachine<never, unknown, State, unknown>, 'snapshot' | 'restore'>;
 
 /** A state that a snapshot would change. */
 export class StateChangedError extends TypeError {}
@@ -93,26 +95,31 @@ export class CheckedEncoder<State> {
     }
     const exact = yield* analyze(state, 'exact');
     const { builtInPath, changes } = exact.analysis;
-    const verdict = yield* this.#verify(exact, state, request);
+    const isLossless = [...changes.keys()].every(isExactKind);
+    const verdict = isLossless ? 'passed' : yield* this.#verify(exact, state, request);
     if (typeof verdict === 'object') {
       const compatible = [...changes.keys()].some(isExactKind) ? yield* analyze(state, 'compatible') : null;
       this.#needsJsonForms = compatible !== null && (yield* this.#verify(compatible, state, request)) === 'passed';
       if (compatible !== null && this.#needsJsonForms) return compatible;
       if (!verdict.isHarmless) throw verdict.error;
       // The last `restore` must be a good one, in case it reaches the running state.
-      yield* this.#verify(exact, state, request);
-      this.#remember(exact, request);
+      yield* this.#verify(exact, state, request, true);
     }
     if (builtInPath !== null) request.gate?.check(builtInPath);
     return exact;
   }
 
-  *#verify(candidate: Candidate, state: State, request: SnapshotRequest<State>): Steps<Verdict> {
+  *#verify(
+    candidate: Candidate,
+    state: State,
+    request: SnapshotRequest<State>,
+    acceptsHarmless = false,
+  ): Steps<Verdict> {
     const { changes } = candidate.analysis;
     const verifiedKinds = this.#verifiedKinds[candidate.format];
     if ([...changes.keys()].every((kind) => verifiedKinds.has(kind))) return 'passed';
     const chunks = yield* takeBytes(candidate);
-    if (!hasRoomForCopy(chunks.reduce((sum, { length }) => sum + length, 0))) return 'noRoom';
+    if (!hasRoomForCopy(chunks)) return 'noRoom';
     const decoding = new ExactDecoding();
     for (const chunk of chunks) {
       decoding.write(chunk);
@@ -127,18 +134,15 @@ export class CheckedEncoder<State> {
       requireFinished('restore', copy.restore(decoding.end() as State));
       yield* comparison.run(state, requireSync('snapshot', copy.snapshot(request.context)));
     } catch (cause) {
-      const isHarmless = !isOwnMachine && [...changes.keys()].every(isExactKind);
-      return { error: trialFailedError(changes, cause, isOwnMachine), isHarmless };
+      return { error: trialFailedError(changes, cause, isOwnMachine), isHarmless: false };
     }
     const difference = comparison.difference ?? findVanished(changes, comparison.kinds);
-    if (difference !== null) return { error: differenceError(difference), isHarmless: difference.isOfExactKind };
+    const isHarmless = difference?.isOfExactKind === true;
     // Private fields may only have passed because they still had their initial values. PBFT snapshots too often to try again.
-    if (!comparison.hasPrivateFields || this.#isCanonical) this.#remember(candidate, request);
-    return 'passed';
-  }
-
-  #remember({ format, analysis }: Candidate, { isEarlyCheck = false }: SnapshotRequest<State>): void {
-    if (!isEarlyCheck) for (const kind of analysis.changes.keys()) this.#verifiedKinds[format].add(kind);
+    const isFinal = this.#isCanonical || (!comparison.hasPrivateFields && countBytes(chunks) > MAX_ALWAYS_TRIED_BYTES);
+    if (isFinal && request.isEarlyCheck !== true && (difference === null || acceptsHarmless))
+      for (const kind of changes.keys()) verifiedKinds.add(kind);
+    return difference === null ? 'passed' : { error: differenceError(difference), isHarmless };
   }
 }
 
@@ -159,10 +163,14 @@ function* takeBytes(candidate: Candidate): Steps<Uint8Array[]> {
   return chunks;
 }
 
-function hasRoomForCopy(snapshotBytes: number): boolean {
+function countBytes(chunks: readonly Uint8Array[]): number {
+  return chunks.reduce((sum, { length }) => sum + length, 0);
+}
+
+export function hasRoomForCopy(chunks: readonly Uint8Array[]): boolean {
   const heap = getHeapStatistics();
   // The state is in the heap already, so a copy and its comparison cannot take much more than all that is in use.
-  const copyBytes = Math.min(HEAP_BYTES_PER_BYTE * snapshotBytes, 2 * heap.used_heap_size);
+  const copyBytes = Math.min(HEAP_BYTES_PER_BYTE * countBytes(chunks), 2 * heap.used_heap_size);
   return !isHeapAbove(MAX_HEAP_FRACTION, { ...heap, used_heap_size: heap.used_heap_size + copyBytes });
 }
 
@@ -179,7 +187,7 @@ function findVanished(changes: ReadonlyMap<string, string>, kinds: ReadonlySet<s
   return { kind, path, partPath: path, isOfExactKind: lossy.length === 0 };
 }
 
-const REMEDY = 'Convert it in snapshot() and restore(), or set codecs.state';
+const REMEDY = 'Convert it in snapshot() and restore(), or set a codecs.state that also reads the earlier snapshots';
 
 function differenceError({ kind, path, partPath }: Difference): StateChangedError {
   const loss =

@@ -62,6 +62,7 @@ export class Comparison {
   hasPrivateFields = false;
   /** The first difference, or the first that is not of `EXACT_KINDS` if there is one. */
   difference: Difference | null = null;
+  differenceCount = 0;
   readonly #stack: OpenPair[] = [];
   readonly #counterparts = new Map<object, unknown>();
   readonly #originalOverlaps = new OverlapDetector();
@@ -118,6 +119,7 @@ export class Comparison {
   /** `ownKind` describes the current value itself, instead of its owner. */
   #report(owner: Owner | null, ownKind?: string): void {
     if (owner === null) return;
+    this.differenceCount++;
     const isOfExactKind = EXACT_KINDS.has(owner.kind);
     if (this.difference !== null && (isOfExactKind || !this.difference.isOfExactKind)) return;
     const parts = this.#stack.map(({ label }) =>

@@ -151,17 +151,39 @@ test('a date that differs in each snapshot() stops nothing', () => {
   expect(text(machine.openSnapshot().rest().subarray(8))).toContain('["Date",1]');
 });
 
-test('a plain state is never tried, and each other kind of value once', () => {
-  const { machine, create, restart } = setUp({ a: [1, undefined].slice(0, 1), b: undefined, c: new Map() }, (json) =>
-    'x' in json ? new Point((json as Point).x) : json,
-  );
-  const countTrials = (state: unknown): number => {
-    holderOf(machine).state = state;
+test('a state that a snapshot keeps is never tried, and a large one once for each other kind of value', () => {
+  const { machine, create } = setUp(null, ([json, padding]: [Point, string]) => [new Point(json.x), padding]);
+  const countTrials = (value: unknown): number => {
+    holderOf(machine).state = [value, 'x'.repeat(300_000)];
     create.mockClear();
-    for (const _ of [1, 2, 3]) restart();
+    for (const _ of [1, 2, 3]) machine.openSnapshot().rest();
     return create.mock.calls.length;
   };
-  expect([holderOf(machine).state, point, new Point(2), new Point(new Date(0))].map(countTrials)).toEqual([0, 1, 0, 1]);
+  const values = [{ a: undefined, b: new Map() }, new Date(0), point, new Point(2), new Point(new Date(0))];
+  expect(values.map(countTrials)).toEqual([0, 0, 1, 0, 1]);
+});
+
+test('an instance in a new place of a small state is tried again', () => {
+  const { machine, restart } = setUp([point], ([first, ...rest]: Point[]) => [new Point(first?.x), ...rest]);
+  restart();
+  holderOf(machine).state = [point, new Point(2)];
+  expect(restart).toThrow(failure('state[1] is an instance of Point'));
+});
+
+test.each<Case>([
+  [
+    'takes a date for no string',
+    [new Date(5)],
+    (all) => all.map((at: unknown) => (typeof at === 'string' ? new Date(at) : null)),
+  ],
+  ['parses a date', [new Date(1_123)], ([at]) => [new Date(Date.parse(at))]],
+  ['reads the data of a buffer', [Buffer.of(1)], ([{ data }]) => [Buffer.from(data)]],
+  ['changes its argument', [new Date(1_123)], (all) => all.fill(new Date(Date.parse(all[0])))],
+])('a restore() that %s gets the JSON form, also after a snapshot in which that did not matter', (_, state, revive) => {
+  const { machine, restart } = setUp([new Date(1_000)], revive);
+  machine.openSnapshot().rest();
+  holderOf(machine).state = state;
+  expect(restart()).toStrictEqual(state);
 });
 
 test('a private field that passed with its initial value is tried again', () => {
