@@ -39,6 +39,10 @@ test.each<[string, unknown, json: string]>([
   await expect((await member.session(token)).propose(undefined)).rejects.toMatchObject(failure);
   expect(await member.read((count) => count)).toBe(2);
 
+  const restoredBytes = resultCodec(undefined).encode(result).slice();
+  expect(text(restoredBytes).trimEnd()).toBe(json);
+  expect(() => resultCodec(undefined).decode(restoredBytes)).toThrow(expect.objectContaining({ code: failure.code }));
+
   const comparedCodec = resultCodec(undefined, true);
   const bytes = comparedCodec.encodeForCaller(result);
   expect(text(bytes)).toBe(json);

@@ -20,6 +20,12 @@ export interface ResultCodec<Result> extends ValueCodec<Result> {
 }
 
 const JSON_CODEC = jsonCodec<unknown>();
+/**
+ * Ends the JSON of a result that it does not represent, so that a retry fails even at a member that has the result from
+ * a snapshot. It is a tab, which parsers ignore. PBFT compares the bytes, and has no mark.
+ */
+const LOSS_MARK = 9;
+const MAX_PLAIN_DEPTH = 16;
 
 /** `areCompared` is true if the protocol compares the members' results, so that each needs the bytes of `encode`. */
 export function resultCodec<Result>(
@@ -45,7 +51,8 @@ function defaultCodec(areCompared: boolean): ResultCodec<unknown> {
     // An object without a prototype keeps its fields, like an instance.
     const lostPath = findInexactPath(result, DICTIONARY);
     if (lostPath === null) return JSON_CODEC.encode(result);
-    const bytes = encodeLossily(result);
+    const json = encodeLossily(result);
+    const bytes = areCompared ? json : concatBytes([json, Uint8Array.of(LOSS_MARK)]);
     lostPaths.set(bytes, lostPath);
     return bytes;
   };
@@ -57,7 +64,10 @@ function defaultCodec(areCompared: boolean): ResultCodec<unknown> {
     decode: (bytes) => {
       const lostPath = lostPaths.get(bytes);
       if (lostPath !== undefined) throw resultNotKeptError(lostPath);
-      if (!isExtendedFormat(bytes)) return JSON_CODEC.decode(bytes);
+      if (!isExtendedFormat(bytes)) {
+        if (bytes.at(-1) === LOSS_MARK) throw resultNotKeptError('');
+        return JSON_CODEC.decode(bytes);
+      }
       const decoding = new ExactDecoding();
       decoding.write(bytes);
       return decoding.end();
@@ -73,6 +83,7 @@ function isJsonSafePrimitive(value: unknown): value is Primitive {
 
 /** Returns the path of the first value that only the extended format preserves, or null. */
 function findInexactPath(result: unknown, ignoredKind?: string): string | null {
+  if (isPlain(result, MAX_PLAIN_DEPTH)) return null;
   let path: string | null = null;
   const onChange = (kind: string, getPath: () => string): void => {
     if (kind !== ignoredKind && EXACT_KINDS.has(kind)) path ??= getPath();
@@ -80,6 +91,19 @@ function findInexactPath(result: unknown, ignoredKind?: string): string | null {
   const walk = new ValueWalk(result, 'json', onChange, false);
   while (walk.status === 'walking' && path === null) walk.step();
   return path ?? (walk.status === 'gaveUp' ? walk.getPath() : null);
+}
+
+/** Recognizes most results far more quickly than a walk. */
+function isPlain(value: unknown, depth: number): boolean {
+  if (typeof value !== 'object' || value === null) return value !== undefined && isJsonSafePrimitive(value);
+  if (depth === 0) return false;
+  if (Array.isArray(value)) {
+    for (const item of value) if (!isPlain(item, depth - 1)) return false;
+    return true;
+  }
+  if (Object.getPrototypeOf(value) !== Object.prototype) return false;
+  for (const name in value) if (!isPlain((value as Record<string, unknown>)[name], depth - 1)) return false;
+  return true;
 }
 
 function encodeLossily(result: unknown): Uint8Array {
