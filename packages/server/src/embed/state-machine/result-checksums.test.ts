@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { deserialize, serialize } from 'node:v8';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test } from 'vitest';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
@@ -88,4 +89,15 @@ test('the file is written while the member runs, so that a crash is covered', as
   const clock = { ...SYSTEM_CLOCK, every: (ms: number, task: () => void) => SYSTEM_CLOCK.every(ms / 100, task) };
   await (await start(() => 1, {}, { clock })).propose(1);
   await expect.poll(() => existsSync(file)).toBe(true);
+});
+
+test('a result that its caller never got may change with a codec', async () => {
+  const dataDirectory = temporaryDirectory();
+  const stateMachine = () => ({ apply: () => new Set([1]), snapshot: () => 0, restore() {}, view: () => 0 });
+  await using first = await startReplicated({ dataDirectory, stateMachine } as never);
+  await expect((await first.session()).propose(undefined)).rejects.toMatchObject({ code: 'ResultNotKept' });
+  await first.close();
+  const codecs = { result: { encode: serialize, decode: deserialize } };
+  await using second = await startReplicated({ dataDirectory, stateMachine, codecs } as never);
+  expect(await second.read((view) => view)).toBe(0);
 });

@@ -11,6 +11,7 @@ import { ignoreRejection } from './callbacks.ts';
 import type { ApplyOutcome } from './execution.ts';
 
 const FILE = 'result-checksums';
+const NO_CHECKSUM = 0;
 const MAX_RESULTS = 1_024;
 const WRITE_INTERVAL_MS = 3_000;
 /** Most results are displaced before the next write, so they are hashed only then, or once they take this much memory. */
@@ -67,7 +68,8 @@ export class ResultChecksums {
     if (outcome?.type !== 'constant' && outcome?.type !== 'result') return;
     if (index <= this.#replayedThrough) {
       const earlier = this.#checksums.get(index);
-      if (earlier?.term === term && earlier.checksum !== this.#hash(outcome)) throw this.#changedError(index);
+      const isKnown = earlier?.term === term && earlier.checksum !== NO_CHECKSUM;
+      if (isKnown && earlier.checksum !== this.#hash(outcome)) throw this.#changedError(index);
       return;
     }
     // A command without a result proves nothing, and would displace one that does.
@@ -94,7 +96,7 @@ export class ResultChecksums {
       return crc32c(utf8(JSON.stringify([result], toComparable)));
     } catch {
       // The caller got an error instead, or the result has a cycle.
-      return 0;
+      return NO_CHECKSUM;
     }
   }
 
