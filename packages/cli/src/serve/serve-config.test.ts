@@ -73,10 +73,13 @@ test.each([
   ['POLDER_HOST_WHITLIST', 'POLDER_HOST_WHITELIST'],
   ['POLDER_TRUSTED_CA', 'POLDER_TRUSTED_CA_FILE'],
   ['POLDER_PEER_CERT', 'POLDER_PEER_CERT_FILE'],
+  ['POLDER_PEER_CA_FILE', 'POLDER_PEER_TRUSTED_CA_FILE'],
+  ['POLDER_CA_FILE', 'POLDER_TRUSTED_CA_FILE'],
+  ['POLDER_CLIENT_AUTH_CERT', 'POLDER_CLIENT_CERT_AUTH'],
   ['POLDER_cert_file', 'POLDER_CERT_FILE'],
 ])('refuses the variable %s, and names %s', (variable, meant) => {
   const resolve = () => resolveServeConfig({ name: 'm1', data: 'x', members: MEMBER_LIST }, { [variable]: 'x' });
-  expect(resolve).toThrow(`Rename it to ${meant},`);
+  expect(resolve).toThrow(`You may mean ${meant}.`);
 });
 
 test('CORS origins may be an array or, as on the command line, a comma-separated string', () => {
