@@ -181,7 +181,7 @@ export function corruptLogError(segment: number, offset: number, problem: string
   );
 }
 
-function isBefore(a: Position, b: Position): boolean {
+export function isBefore(a: Position, b: Position): boolean {
   return a.segment < b.segment || (a.segment === b.segment && a.offset < b.offset);
 }
 

@@ -25,7 +25,7 @@ import { syncDirectory } from './sync-directory.ts';
 
 type IdentityUpdate = Pick<
   Identity,
-  'number' | 'recovered' | 'lostSegment' | 'lastSegment' | 'unusable' | 'successor' | 'builtInTagPeers'
+  'number' | 'recovered' | 'lostSegment' | 'logEnd' | 'unusable' | 'successor' | 'builtInTagPeers'
 >;
 
 const MAX_OPEN_FILES = 64;

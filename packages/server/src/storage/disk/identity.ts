@@ -5,8 +5,7 @@
 
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
-import { crc32c, PolderError, segmentNumber, text, utf8 } from '@polder/core';
-import { segmentName } from '@polder/core/internal';
+import { crc32c, PolderError, text, utf8 } from '@polder/core';
 import { classifyError, retryRead } from '../../base/system-errors.ts';
 import { unknownFormatError } from '../unknown-format.ts';
 import type { FileSystem } from './file-system.ts';
@@ -59,8 +58,8 @@ export interface Identity {
    * look like a complete log.
    */
   readonly lostSegment?: string | undefined;
-  /** The newest log segment that this member had while it was the only voter. The log must not end before it. */
-  readonly lastSegment?: number;
+  /** How far the log was durable while this member was the only voter. It must not end before that. */
+  readonly logEnd?: { readonly segment: number; readonly offset: number } | undefined;
   /** The peers that have announced that they read dates, buffers and similar values in snapshots. */
   readonly builtInTagPeers?: readonly number[];
   readonly formatVersion: number;
@@ -105,15 +104,9 @@ export function isLogSegment(name: string): boolean {
  */
 async function checkLogSegments(path: string, storedIdentity: Identity, fileSystem: FileSystem): Promise<Identity> {
   const { lostSegment, ...identity } = storedIdentity;
-  const { lastSegment } = identity;
-  const segments = (await fileSystem.readdir(path)).filter(isLogSegment);
-  if (lastSegment !== undefined && !segments.some((name) => (segmentNumber(name) ?? 0) >= lastSegment)) {
-    const problem = `${join(path, segmentName(lastSegment))} is missing, and acknowledged writes with it`;
-    const advice = 'Put it back, or create a new cluster from a backup with "polder snapshot restore".';
-    throw new PolderError('CorruptLog', `${problem}. ${advice}`);
-  }
   // A member without an id has not joined a cluster yet, so its log need not exist.
   if (identity.number === undefined && lostSegment === undefined) return storedIdentity;
+  const segments = (await fileSystem.readdir(path)).filter(isLogSegment);
   if (segments.length === 0 || (lostSegment !== undefined && !segments.includes(lostSegment))) {
     const subject = lostSegment === undefined ? `The log in ${path}` : join(path, lostSegment);
     throw new PolderError('CorruptLog', `${subject} is missing. Put it back. ${REPLACE_ADVICE}`);

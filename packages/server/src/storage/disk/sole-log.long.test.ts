@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, track } from '@polder/test-support/in-process-cluster';
 import { loopbackMembers } from '@polder/test-support/ports';
@@ -40,13 +40,21 @@ test.each(['raft', 'paxos'])(
   },
 );
 
-test('damage to what the stop has appended loses nothing', async () => {
+test.each<[string, (bytes: Buffer) => Uint8Array]>([
+  ['zeroed', (bytes) => bytes.fill(0, inLastWrite(bytes))],
+  ['cut off', (bytes) => bytes.subarray(0, inLastWrite(bytes))],
+])('a single member refuses a log whose end is %s, until the operator accepts the loss (L15)', async (_, damage) => {
   const directory = temporaryDirectory();
-  const member = await start(directory);
-  await member.put('key', 'last write');
+  const member = await start(directory, { storage: 'memory' });
+  for (const value of ['first write', 'last write']) await member.put('key', value);
   await member.close();
-  flipBit(directory, (bytes) => bytes.length - 1);
-  expect(textOf(await (await start(directory)).get('key'))).toBe('last write');
+  const path = findLastSegment(directory);
+  writeFileSync(path, damage(readFileSync(path)));
+  await expect(start(directory, { storage: 'memory' })).rejects.toThrow(/durable bytes.*trustLog/);
+  for (const trustLog of [true, false]) {
+    await using restarted = await start(directory, { storage: 'memory', trustLog });
+    expect(textOf(await restarted.get('key'))).toBe('first write');
+  }
 });
 
 test('a member of a cluster fetches a damaged last write from its peers', async () => {
@@ -84,15 +92,18 @@ test.each([0, 20])("a single member's registers wait for their last segment (%i 
   const { registersDirectory, read } = await writeRegisters(fillCount);
   const path = findLastSegment(registersDirectory);
   renameSync(path, `${registersDirectory}.lost`);
-  await expect(read()).rejects.toThrow(`${path} is missing`);
+  await expect(read()).rejects.toThrow(`${basename(path)} at byte 0 is damaged or missing`);
   renameSync(`${registersDirectory}.lost`, path);
   expect(textOf(await read())).toBe('last write');
 });
 
 test('a directory without the mark opens, and gets it', async () => {
   const { registersDirectory, read } = await writeRegisters(0);
-  const { lastSegment, ...unmarked } = (await readIdentity(registersDirectory, realFileSystem)) as Identity;
+  const { logEnd, ...unmarked } = (await readIdentity(registersDirectory, realFileSystem)) as Identity;
   await writeIdentity(registersDirectory, unmarked, realFileSystem);
   expect(textOf(await read())).toBe('last write');
-  expect([lastSegment, (await readIdentity(registersDirectory, realFileSystem))?.lastSegment]).toEqual([1, 1]);
+  expect([logEnd, (await readIdentity(registersDirectory, realFileSystem))?.logEnd]).toMatchObject([
+    { segment: 1 },
+    { segment: 1 },
+  ]);
 });

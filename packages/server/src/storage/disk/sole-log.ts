@@ -9,7 +9,7 @@ import { FileDisk } from './file-disk.ts';
 
 /** The member that owns the log. */
 interface LogOwner {
-  readonly options: { readonly self: { readonly id: number } };
+  readonly options: { readonly self: { readonly id: number }; readonly trustLog?: boolean };
   status(): { readonly configuration: Configuration };
 }
 
@@ -18,22 +18,30 @@ export class SoleLogGuard {
   readonly #disk: FileDisk | null;
   readonly #log: LogEnd;
 
+  /** Create it before the log opens. */
   constructor(owner: LogOwner, disk: FileDisk | MemoryDisk, log: LogEnd) {
     this.#owner = owner;
     this.#disk = disk instanceof FileDisk ? disk : null;
     this.#log = log;
+    const recorded = this.#disk?.identity.logEnd;
+    if (recorded === undefined) return;
+    if (owner.options.trustLog === true) this.#disk?.updateIdentity({ logEnd: undefined });
+    else log.requireEnd(recorded);
   }
 
-  /** Records a new last segment in the directory's identity. */
+  /** Records each new segment. The first one is left to `onClose`, so that the first writes do not wait for the disk. */
   onTick(): void {
-    const { lastSegment } = this.#log;
-    if (this.#disk !== null && lastSegment > (this.#disk.identity.lastSegment ?? 0) && this.#isOnlyVoter)
-      this.#disk.updateIdentity({ lastSegment });
+    if ((this.#log.end?.segment ?? 0) > (this.#disk?.identity.logEnd?.segment ?? 1)) this.#record();
   }
 
   /** Call this after the last tick, and before the disk is closed. */
   onClose(): void {
-    if (this.#disk !== null && this.#isOnlyVoter) this.#log.seal();
+    this.#record();
+  }
+
+  #record(): void {
+    const logEnd = this.#log.end;
+    if (logEnd !== null && this.#isOnlyVoter) this.#disk?.updateIdentity({ logEnd });
   }
 
   get #isOnlyVoter(): boolean {
