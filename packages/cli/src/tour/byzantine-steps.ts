@@ -61,7 +61,15 @@ export class ByzantineSteps {
       members.map(({ name }, i) => {
         const privateKey = keyPairs[i]?.privateKey.export({ format: 'pem', type: 'pkcs8' }) as string;
         const signing = { privateKey, publicKeys };
-        return startMember({ cluster, name, members: addresses, consensus: 'pbft', signing, breakable: true });
+        return startMember({
+          dataDirectory: null,
+          cluster,
+          name,
+          members: addresses,
+          consensus: 'pbft',
+          signing,
+          breakable: true,
+        });
       }),
     );
     this.cluster.members.push(...members.map((entry) => new ExternalMember(entry, clientUrl({}, entry), null)));
