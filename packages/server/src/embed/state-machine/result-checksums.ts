@@ -7,7 +7,7 @@ import { types } from 'node:util';
 import { crc32c, type Entry, PolderError, utf8 } from '@polder/core';
 import type { Host } from '../../host/host.ts';
 import { readChecksummedJson, writeChecksummedJson } from '../../storage/disk/checksummed-json.ts';
-import { ignoreRejection } from './callbacks.ts';
+import { ignoreRejection, isThenable } from './callbacks.ts';
 import type { ApplyOutcome } from './execution.ts';
 
 const FILE = 'result-checksums';
@@ -68,8 +68,8 @@ export class ResultChecksums {
     if (outcome?.type !== 'constant' && outcome?.type !== 'result') return;
     if (index <= this.#replayedThrough) {
       const earlier = this.#checksums.get(index);
-      const isKnown = earlier?.term === term && earlier.checksum !== NO_CHECKSUM;
-      if (isKnown && earlier.checksum !== this.#hash(outcome)) throw this.#changedError(index);
+      if (earlier?.term !== term || earlier.checksum === NO_CHECKSUM) return;
+      if (![NO_CHECKSUM, earlier.checksum].includes(this.#hash(outcome))) throw this.#changedError(index);
       return;
     }
     // A command without a result proves nothing, and would displace one that does.
@@ -93,7 +93,7 @@ export class ResultChecksums {
     try {
       const result =
         outcome.type === 'constant' ? outcome.result : ignoreRejection(this.#options.decode(outcome.result));
-      return crc32c(utf8(JSON.stringify([result], toComparable)));
+      return isThenable(result) ? NO_CHECKSUM : crc32c(utf8(JSON.stringify([result], toComparable)));
     } catch {
       // The caller got an error instead, or the result has a cycle.
       return NO_CHECKSUM;
