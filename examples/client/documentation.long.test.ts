@@ -158,14 +158,14 @@ import { type ApplyContext, restoreReplicated, startMember, startReplicated } fr
 ${/^class Counter.*?^\}/ms.exec(counterSample)?.[0]}
 const stateMachine = () => new Counter();
 ${optionsCode}
-const others = ['b', 'c'].map((name) => startReplicated({ name, members, stateMachine }));
+const others = ['b', 'c'].map((name) => startReplicated({ name, members, stateMachine, dataDirectory: null }));
 ${startCode}
 await Promise.all(others);
 ${readsSample}
 console.log('reads', total, now, perhapsOld);
 { ${sessionSample} }
 const four = { name: 'd', id: 4, peerHost: '127.0.0.1', peerPort: ${ports[3]} };
-await startReplicated({ name: 'd', members: [four], join: true, stateMachine });
+await startReplicated({ name: 'd', members: [four], join: true, stateMachine, dataDirectory: null });
 ${membershipChange}
 console.log('members', counter.membership.list().map(({ name }) => name).join());
 ${backupSample}

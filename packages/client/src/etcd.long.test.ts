@@ -23,7 +23,7 @@ it('uses only the given addresses, and fails immediately when no member is reach
 
 it('serves stale reads from a member that has no leader', async () => {
   const members = await loopbackMembers(3);
-  const start = ({ name }: { name: string }) => startMember({ name, members, logLevel: 'silent' });
+  const start = ({ name }: { name: string }) => startMember({ dataDirectory: null, name, members, logLevel: 'silent' });
   const [member, ...others] = await Promise.all(members.map(start));
   if (member === undefined) throw new Error('expected three members to start');
   await member.put('a', '');

@@ -52,7 +52,13 @@ test('a promotion succeeds even if one attempt times out after the change was pr
   const { leader } = await startCluster({ transport: 'tcp', timing: STABLE_TIMING });
   const [id, peerPort] = [leader.membership.nextMember, await freePort()];
   await track(
-    startMember({ name: 'new', members: [{ name: 'new', id, peerPort }], join: true, timing: STABLE_TIMING }),
+    startMember({
+      dataDirectory: null,
+      name: 'new',
+      members: [{ name: 'new', id, peerPort }],
+      join: true,
+      timing: STABLE_TIMING,
+    }),
   );
   await leader.membership.add({ name: 'new', peerHost: '127.0.0.1', peerPort });
   const changeSpy = vi.spyOn(PolderMember.prototype, 'changeMembership').mockImplementationOnce(async () => {

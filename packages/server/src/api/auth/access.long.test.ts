@@ -171,7 +171,9 @@ describe('members of a cluster', () => {
 
   test('a token issued by one member is accepted by the others immediately', async () => {
     const addresses = await loopbackMembers(3);
-    members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses })));
+    members = await Promise.all(
+      addresses.map(({ name }) => startMember({ dataDirectory: null, name, members: addresses })),
+    );
     clients = await Promise.all(members.map((member) => Client.connect(member)));
     const [first] = clients;
     if (first === undefined) throw new Error('expected three clients');
@@ -188,7 +190,9 @@ describe('members of a cluster', () => {
 
   test('a member without a quorum still checks user names and passwords', async () => {
     const addresses = await loopbackMembers(3);
-    members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses })));
+    members = await Promise.all(
+      addresses.map(({ name }) => startMember({ dataDirectory: null, name, members: addresses })),
+    );
     const [survivor, ...others] = members;
     if (survivor === undefined) throw new Error('expected three members');
     const client = await Client.connect(survivor);

@@ -33,7 +33,9 @@ async function connect(member: Member, token?: string): Promise<Client> {
 
 test('a login writes no log entry, and all members accept its token until users or roles change', async () => {
   const addresses = await loopbackMembers(3);
-  members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses, authToken })));
+  members = await Promise.all(
+    addresses.map(({ name }) => startMember({ dataDirectory: null, name, members: addresses, authToken })),
+  );
   const [first] = members;
   if (first === undefined) throw new Error('expected three members');
   const anonymousClient = await connect(first);

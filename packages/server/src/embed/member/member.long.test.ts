@@ -232,6 +232,7 @@ describe('a member whose listen address differs from its advertised one, as behi
     const started = await Promise.all(
       members.map(({ name }, index) =>
         startMember({
+          dataDirectory: null,
           name,
           members,
           listenPeerUrls: [`http://0.0.0.0:${listenPorts[2 * index]}`],

@@ -106,15 +106,14 @@ describe('a replicated state machine', () => {
     expect(await guests.read((names) => names.length)).toBe(2);
   });
 
-  it('returns each result as if it had been through JSON, even when encoding is skipped', async () => {
+  it('returns an equal copy of each result, even when encoding is skipped', async () => {
     const results = [0, -0, 1.5, Number.NaN, 'a', '\ud800', '', true, null, undefined, [1], { a: 'b' }];
     const apply = (index: number) => results[index] as number;
     const stubMethods = { snapshot: () => null, restore: () => undefined, view: () => null };
     const machine = await startReplicated({ stateMachine: () => ({ apply, ...stubMethods }) });
     await track(machine);
     const actual = await Promise.all(results.map((_, index) => machine.propose(index)));
-    const expected = results.map((each): unknown => (each === undefined ? each : JSON.parse(JSON.stringify(each))));
-    expect(actual).toStrictEqual(expected);
+    expect(actual).toStrictEqual(results.with(1, 0));
   });
 
   it('keeps commands intact even if their codec reuses one buffer', async () => {

@@ -59,7 +59,7 @@ test('its demotion is final', async () => {
   // The leader claims this slot in a later check, which would also promote m2.
   const third = (await loopbackMembers(3))[2] ?? expect.fail();
   await sendRequest(founder, { type: 'add', host: '127.0.0.1', port: third.peerPort, keepsPlaceFor: 'voter' });
-  await track(startMember({ name: 'm3', members: [third], join: true }));
+  await track(startMember({ dataDirectory: null, name: 'm3', members: [third], join: true }));
   await expect.poll(() => founder.membership.list().find(({ name }) => name === 'm3')?.votes).toBe(true);
   expect(findJoiner(founder)?.votes).toBe(false);
 });

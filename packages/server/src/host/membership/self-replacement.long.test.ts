@@ -351,7 +351,7 @@ it('autoReplace does not quarantine damaged files in a single-member cluster', a
 
 it('a write to a member that has not been added yet fails with an error that says so', async () => {
   const members = [{ name: 'a', id: 4, peerPort: await freePort() }];
-  const member = await startMember({ name: 'a', members, join: true });
+  const member = await startMember({ dataDirectory: null, name: 'a', members, join: true });
   await expect(member.put('key', 'value', { timeoutMs: 50 })).rejects.toThrow('waits to be added');
   await member.close();
 });

@@ -36,7 +36,12 @@ async function populateStateMachine(commands: number): Promise<void> {
 /** Rewrites the identity file as in the first release, without the state kind (store or state machine). */
 async function removeRecordedKind(): Promise<void> {
   const file = join(dataDirectory, 'identity.json');
-  const { state: _state, checksums: _checksums, ...identity } = JSON.parse(await readFile(file, 'utf8'));
+  const {
+    state: _state,
+    checksums: _checksums,
+    logEnd: _logEnd,
+    ...identity
+  } = JSON.parse(await readFile(file, 'utf8'));
   await writeFile(file, JSON.stringify(identity));
   // Also remove the `registers` folder, which would reveal that the directory holds a store. A real store can lack this
   // folder if creating it failed, or if the member joined later.

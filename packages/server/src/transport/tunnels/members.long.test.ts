@@ -45,7 +45,9 @@ test('under PBFT, a member with one working link writes and reads', async () => 
     ...member,
     name: MEMBER_NAMES[index] as string,
   }));
-  const cluster = await Promise.all(MEMBER_NAMES.map((name) => startTrackedMember({ ...pbftOptions(name), members })));
+  const cluster = await Promise.all(
+    MEMBER_NAMES.map((name) => startTrackedMember({ dataDirectory: null, ...pbftOptions(name), members })),
+  );
   await Promise.all(cluster.map((member) => member.put('ready', '', LIMIT)));
   keepOnlyLink(4, 3);
   await expect.poll(() => cluster[3]?.put('key', 'relayed', LIMIT), PATIENT).toBeDefined();
