@@ -42,7 +42,8 @@ export async function saveSnapshot(
       terminal.progress(`${file}: ${pluralize(keys, 'key')} at revision ${revision}, ${fileBytes} bytes, from ${name}`);
       terminal.progress(describeRegisters(registers));
       terminal.data(sha256);
-      if (!mayBeStale && registers?.hasMajority === true) return;
+      // The unused registers of a new cluster have no majority until all members have met.
+      if (!mayBeStale && registers !== null && (registers.hasMajority || registers.keys === 0)) return;
       const cause = mayBeStale ? `${name} reached no majority` : 'The registers are incomplete';
       const problem = `${cause}, so this backup may lack acknowledged writes.`;
       if (allowStale) return terminal.progress(`Warning: ${problem}`);
