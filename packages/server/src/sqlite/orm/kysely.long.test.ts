@@ -280,13 +280,15 @@ describe('transactions', () => {
     expect(await readNames(a)).toEqual(['later']);
   });
 
-  it('returning before all queries have run fails the call, without crashing the process', async () => {
+  it('returning before all queries have run fails the call, and the late queries', async () => {
     const [a] = await startWithTables();
+    const lateErrors: Promise<unknown>[] = [];
     const run = a.namedTransaction('run', async (tx) => {
       await addUser(tx, 'awaited');
-      for (const name of ['x', 'y']) void addUser(tx, name);
+      for (const name of ['x', 'y']) lateErrors.push(addUser(tx, name).catch((error: unknown) => error));
     });
     await expect(run()).rejects.toMatchObject({ code: 'TransactionEnded' });
+    expect(await Promise.all(lateErrors)).toMatchObject(Array(2).fill({ code: 'TransactionEnded' }));
     expect(await readNames(a)).toEqual([]);
   });
 
