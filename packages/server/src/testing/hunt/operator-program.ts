@@ -64,6 +64,7 @@ async function restore({ bytes, acknowledged }) {
     await sleep(oracle.draw(1_500));
   }
   await retry(() => expect(HOSTS.every(isRestoredOrEmpty), 'a member of the old cluster still runs'));
+  oracle.isRestored = true;
   await retry(() => audit(acknowledged));
   polder.reached('a backup is restored');
 }

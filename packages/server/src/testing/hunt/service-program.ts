@@ -20,8 +20,8 @@ const options = { requireLeader: false, ...(config.hasAuth && { user: toCredenti
 const operations = Promise.withResolvers();
 serveOperations(operations.promise);
 while (config.hasAuth && !oracle.isFormed) await sleep(50);
-let store = null;
-while (store === null) store = await connect(endpoints, options).catch(() => sleep(200, null));
+const connectPatiently = () => connect(endpoints, options).catch(() => sleep(200).then(connectPatiently));
+let store = await connectPatiently();
 
 const toNumber = ({ entry }) => (entry ? Number(entry.text) : null);
 const writeRegister = (name, value, terms, registers = store.registers) =>
@@ -182,10 +182,10 @@ const administration = {
 };
 
 /** Watches all keys from `from` on, and checks that no revision is skipped or repeated. */
-async function watchAll(from) {
+async function watchAll(from, signal) {
   let expected = from;
   oracle.watchPositions[machine] = from;
-  for await (const change of store.watch({ prefix: '' }, { from })) {
+  for await (const change of store.watch({ prefix: '' }, { from, signal })) {
     if (change.revision !== expected)
       oracle.fail('Gapless watch', `revision ${change.revision} came instead of ${expected}`);
     if (change.isLast) expected = change.revision + 1;
@@ -195,13 +195,13 @@ async function watchAll(from) {
   }
 }
 
-async function keepWatching() {
-  for (let revision = 1; ; ) {
-    await watchAll(revision + 1).catch((error) => {
-      if (error.code !== 'Compacted' && !(error.code === 'Reset' && oracle.isRestoring))
+async function keepWatching(signal) {
+  for (let revision = 1; !signal.aborted; ) {
+    await watchAll(revision + 1, signal).catch((error) => {
+      if (error.code !== 'Compacted' && !signal.aborted)
         oracle.fail('Gapless watch', `a watch ended with ${error.code}: ${error.message}`);
     });
-    for (revision = null; revision === null; )
+    for (revision = null; revision === null && !signal.aborted; )
       ({ revision } = await store.get('k0').catch(() => sleep(100, { revision: null })));
   }
 }
@@ -213,10 +213,21 @@ async function completeJob(job) {
   });
 }
 
+function startLoops(signal) {
+  if (oracle.divergedHost === null) void keepWatching(signal);
+  const worker = { ttl: 3_000, concurrency: 2, attempts: 1_000, retry: () => 200, signal };
+  if (config.recipes.includes('job')) void store.queue('jobs').work(completeJob, worker);
+  if (config.recipes.includes('keyedJob'))
+    void store.queue('keyed').work((job) => completeKeyedJob(store, job), worker);
+}
+
 operations.resolve({ ...linearizableOperations, ...storeRecipes, ...registerRecipes, ...administration });
-if (oracle.divergedHost === null) void keepWatching();
-const WORKER = { ttl: 3_000, concurrency: 2, attempts: 1_000, retry: () => 200 };
-await Promise.all([
-  config.recipes.includes('job') && store.queue('jobs').work(completeJob, WORKER),
-  config.recipes.includes('keyedJob') && store.queue('keyed').work((job) => completeKeyedJob(store, job), WORKER),
-]);
+const firstLoops = new AbortController();
+startLoops(firstLoops.signal);
+if (config.restoresBackup) {
+  // A client never changes its cluster, so a program connects again after a restore.
+  while (!oracle.isRestored) await sleep(200);
+  firstLoops.abort();
+  store = await connectPatiently();
+  startLoops(new AbortController().signal);
+}

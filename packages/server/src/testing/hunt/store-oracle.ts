@@ -26,6 +26,8 @@ export class StoreOracle extends Oracle {
   isFormed = false;
   formedAtUs = null;
   isRestoring = false;
+  /** Whether no member of the old cluster runs any more. */
+  isRestored = false;
 
   /** The highest revision that any response or event has carried. */
   revision = 0;
