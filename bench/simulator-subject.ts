@@ -47,7 +47,7 @@ function createProductionRunner(): SeedRunner {
       clients: 3,
       thinkUs: seconds(1),
       timeoutUs: seconds(6),
-      paceUs: seconds(1),
+      timeScaleUs: seconds(1),
       faultPhaseUs: seconds(60),
       latency: { type: 'uniform', minUs: 100, maxUs: milliseconds(1) },
     },

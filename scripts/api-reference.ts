@@ -30,7 +30,6 @@ interface Reflection {
   inheritedFrom?: object;
   comment?: Comment;
   getFullName(): string;
-  isDeprecated(): boolean;
 }
 
 interface Project extends Reflection {
@@ -175,7 +174,7 @@ function findListed(project: Project, entryPoints: readonly EntryPoint[]): Map<s
   );
 }
 
-/** Removes deprecated names, plumbing, and every type that the listed names need only through plumbing. */
+/** Removes plumbing, and every type that the listed names need only through plumbing. */
 function removeUnlisted(project: Project, listed: readonly Reflection[], { serializer }: Application): void {
   const declarations = new Map(
     project.children?.flatMap(({ children = [] }) => children.map((each) => [each.id, each])),
@@ -184,9 +183,6 @@ function removeUnlisted(project: Project, listed: readonly Reflection[], { seria
     [...JSON.stringify(serializer.toObject(reflection)).matchAll(/"target":(\d+)/g)].flatMap(
       ([, id]) => declarations.get(Number(id)) ?? [],
     );
-  for (const reflection of Object.values(project.reflections)) {
-    if (reflection.isDeprecated()) project.removeReflection(reflection);
-  }
   const needed = new Set(listed);
   // The loop also visits the declarations that it adds.
   for (const declaration of needed) {

@@ -17,14 +17,14 @@ const BASE_INTERFACE_FILES: Readonly<Record<string, string>> = {
   SearchOptions: `${TESTING}/runner/simulate.ts`,
 };
 
-/** Returns the non-deprecated fields of an interface, each with the value after "Default:" in its comment. */
+/** Returns the fields of an interface, each with the value after "Default:" in its comment. */
 function parseOptions(file: string, name: string): [option: string, defaultValue: string | undefined][] {
   const [, head = '', body = ''] =
     new RegExp(`^(?:export )?interface ${name}\\b(.*)\n([^]*?)^}`, 'm').exec(readRepoFile(file)) ?? [];
   const inheritedOptions = Object.entries(BASE_INTERFACE_FILES).flatMap(([base, path]) =>
     head.includes(base) ? parseOptions(path, base) : [],
   );
-  const fields = [...body.matchAll(/([^]*?)^ {2}readonly (\w+)/gm)].filter(([field]) => !field.includes('@deprecated'));
+  const fields = [...body.matchAll(/([^]*?)^ {2}readonly (\w+)/gm)];
   const ownOptions = fields.map(([, comment = '', option = '']): [string, string | undefined] => [
     option,
     /Default: (\d(?:[\d,]*\d)?(?: m?s\b)?|`[\w-]+`|false)/.exec(comment)?.[1]?.replaceAll('`', ''),

@@ -53,9 +53,9 @@ describe('the website', () => {
     expect(pages.filter((page) => !read(page).includes('explains this sample'))).toEqual([]);
   });
 
-  test('shows options in the API reference, but no deprecated names or plumbing', () => {
+  test('shows options in the API reference, but no plumbing', () => {
     const text = globSync('api/**/*.html', { cwd: folder }).map(read).join();
     expect(text.includes('allowStale')).toBe(true);
-    expect(text.match(/mayBeOld|Deprecated|LmdbStorage|MIGRATE_FOLDER/g)).toBeNull();
+    expect(text.match(/LmdbStorage|MIGRATE_FOLDER/g)).toBeNull();
   });
 });

@@ -54,15 +54,12 @@ function unwrapComment(comment: string): string {
 
 function parseOptions(source: string, interfaceName: string): Option[] {
   const [, body = ''] = new RegExp(`interface ${interfaceName}\\b[^{]*\\{\\n(.*?)\\n\\}`, 's').exec(source) ?? [];
-  const withoutDeprecated = body.replace(/\/\*\* @deprecated .*\n.*/g, '');
-  return [...withoutDeprecated.matchAll(/\/\*\*(.*?)\*\/\s*readonly (\w+)(\??):/gs)].map(
-    ([, comment = '', name = '', optional]) => {
-      const text = unwrapComment(comment);
-      const impliedDefault = text.includes('By default') ? 'see description' : 'none';
-      const [meaning = '', statedDefault = impliedDefault] = text.split(/ Default: (.*)\.$/);
-      return { name, meaning, defaultText: optional === '?' ? statedDefault : null };
-    },
-  );
+  return [...body.matchAll(/\/\*\*(.*?)\*\/\s*readonly (\w+)(\??):/gs)].map(([, comment = '', name = '', optional]) => {
+    const text = unwrapComment(comment);
+    const impliedDefault = text.includes('By default') ? 'see description' : 'none';
+    const [meaning = '', statedDefault = impliedDefault] = text.split(/ Default: (.*)\.$/);
+    return { name, meaning, defaultText: optional === '?' ? statedDefault : null };
+  });
 }
 
 function formatDefault(value: unknown): string {

@@ -25,7 +25,7 @@ const quotedModuleUrl = (name: string) => JSON.stringify(pathToFileURL(createReq
 const MODULE_HEADER = `
   import { RAFT_RULES } from ${quotedModuleUrl('@polder/core')};
   import { generalRaft, raftSteady, Scenario } from ${quotedModuleUrl('@polder/core/simulation')};
-  const during = (troubleUs, { spec }) => new Scenario({ ...spec, options: { ...spec.options, troubleUs } });
+  const during = (faultPhaseUs, { spec }) => new Scenario({ ...spec, options: { ...spec.options, faultPhaseUs } });
 `;
 
 /**
@@ -68,7 +68,7 @@ export default scenario({
   // The type annotations show that scenarios may be TypeScript.
   writeFileSync(
     join(directory, 'broken.ts'),
-    `${MODULE_HEADER.replace('(troubleUs, { spec })', '(troubleUs: number, { spec }: Scenario)')}
+    `${MODULE_HEADER.replace('(faultPhaseUs, { spec })', '(faultPhaseUs: number, { spec }: Scenario)')}
       export default during(500_000, raftSteady({ rules: { ...RAFT_RULES, mayGrantVote: () => true } }));
     `,
   );

@@ -24,10 +24,10 @@ interface ValueContext extends RecipeContext {
 export async function watchValue<T>(context: ValueContext, key: string, options: Options<T>): Promise<Value<T>> {
   // Throws if the key is invalid.
   keyBytes(key);
-  const checkedOptions = checkOptions('value', options, ['parse', 'initial', 'onInvalid']);
+  checkOptions('value', options, ['parse', 'initial', 'onInvalid']);
   checkFunction(options.parse, 'The option parse of value');
   // The first read is not retried, so the call fails if no member responds.
-  return new WatchedValue(context, key, checkedOptions, await context.store.get(key));
+  return new WatchedValue(context, key, options, await context.store.get(key));
 }
 
 class WatchedValue<T> implements Value<T> {

@@ -120,8 +120,8 @@ export class TransportStore implements BasicStore {
   }
 
   async get(key: Bytes, options: Parameters<BasicStore['get']>[1] = {}): Promise<GetResult> {
-    const checkedOptions = checkOptions('get', options, ['signal', 'timeout', 'revision', 'allowStale']);
-    const { entries, revision } = await this.#read({ from: keyBytes(key), to: null }, checkedOptions);
+    checkOptions('get', options, ['signal', 'timeout', 'revision', 'allowStale']);
+    const { entries, revision } = await this.#read({ from: keyBytes(key), to: null }, options);
     return { entry: entries[0] ?? null, revision };
   }
 
@@ -180,7 +180,8 @@ export class TransportStore implements BasicStore {
   }
 
   async lease(options: Parameters<BasicStore['lease']>[0]): Promise<Lease> {
-    const { keepAlive = true } = checkOptions('lease', options, ['ttl', 'keepAlive']);
+    checkOptions('lease', options, ['ttl', 'keepAlive']);
+    const { keepAlive = true } = options;
     const ttlSeconds = Math.max(1, Math.ceil(toTtlMs(options.ttl, 'lease') / 1_000));
     return this.#transport.lease({ ttlSeconds, keepAlive });
   }

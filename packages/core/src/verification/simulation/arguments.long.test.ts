@@ -53,7 +53,7 @@ describe('an invalid argument is rejected with a usage example', () => {
     ['seed must be a whole number', () => base.record(asInvalid())],
     ['trace must be a trace', () => base.replay(asInvalid('bug.trace.json'))],
     ['shape must be one of split', () => partition(asInvalid([1, 2]))],
-    ['options must be an object with loseUnsynced, targeted and aimed', () => crash(asInvalid(1))],
+    ['options must be an object with loseUnsynced and targeted', () => crash(asInvalid(1))],
     ['ppm must be a whole number', () => simulation.clock.drift(asInvalid())],
     ['options has no field "key": you may mean keys', () => kv.registers(asInvalid({ key: 1 }))],
     ['count must be a number >= 0', () => seconds(asInvalid('5'))],

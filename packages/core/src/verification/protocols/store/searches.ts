@@ -45,7 +45,7 @@ export const EDITION = 3;
 /** The edition with which the bug detection statistics in zoo/README.md were measured. */
 export const ZOO_SEARCH_SETTINGS = { edition: 1 } as const;
 
-type SeededOptions = Omit<StoreOptions<never, never>, 'rules' | 'observer' | 'bugHooks' | 'sabotage'>;
+type SeededOptions = Omit<StoreOptions<never, never>, 'rules' | 'observer' | 'bugHooks'>;
 
 /** Options that match the newest release. `supportedRules` returns the highest supported state machine version. */
 const NEWEST_RELEASE_OPTIONS: SeededOptions = {
