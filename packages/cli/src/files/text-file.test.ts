@@ -11,14 +11,14 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-function writeTempFile(content: string | Uint8Array): string {
-  const path = join(directory, 'file');
+function writeTempFile(content: string | Uint8Array, name = 'file'): string {
+  const path = join(directory, name);
   writeFileSync(path, content);
   return path;
 }
 
 test('decodes a complete file, even if it is longer than a chunk', () => {
-  expect(readTextFile(writeTempFile(Buffer.from('\ufeffcafé\r\n', 'utf16le')))).toBe('café\n');
+  expect(readTextFile(writeTempFile('\ufeffcafé\r\n'))).toBe('café\n');
   expect(readTextFile(writeTempFile(''))).toBe('');
   const longText = 'é\n'.repeat(1_000_000);
   expect(readTextFile(writeTempFile(longText))).toBe(longText);
@@ -26,11 +26,11 @@ test('decodes a complete file, even if it is longer than a chunk', () => {
 
 test('decompresses a gzip file, up to the size limit', () => {
   const compressed = gzipSync('café\n'.repeat(100_000));
-  expect(readTextFile(writeTempFile(compressed))).toBe('café\n'.repeat(100_000));
-  expect(() => readTextFile(writeTempFile(compressed), 'Read a part.', 1 << 17)).toThrow(
+  expect(readTextFile(writeTempFile(compressed, 'file.gz'))).toBe('café\n'.repeat(100_000));
+  expect(() => readTextFile(writeTempFile(compressed, 'file.gz'), 'Read a part.', 1 << 17)).toThrow(
     /^At most 0 MiB can be read, but the file is larger/,
   );
-  expect(() => readTextFile(writeTempFile(compressed.subarray(0, 100)))).toThrow(
+  expect(() => readTextFile(writeTempFile(compressed.subarray(0, 100), 'file.gz'))).toThrow(
     /^The gzip file is damaged or cut short: /,
   );
 });

@@ -1,6 +1,4 @@
 import { readFileSync } from 'node:fs';
-import { gzipSync } from 'node:zlib';
-import { randomAt, scaleRandom } from '@polder/core';
 import { formatHistory, type HistoryEvent } from '@polder/core/checkers';
 import { type Chart, ChartBuilder } from '@polder/core/clocks';
 import { describe, expect, test, vi } from 'vitest';
@@ -284,41 +282,14 @@ describe('a history', () => {
 });
 
 describe('a file that is not a run', () => {
-  const latin1 = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0));
-  const noise = (seed: number) =>
-    Uint8Array.from({ length: 2_000 }, (_, i) => scaleRandom(randomAt(seed, 0, 0, i), 256));
-
-  test.each<readonly [string, Uint8Array]>([
-    ['a picture', latin1('\x89PNG\r\n\x1a\n\0\0\0\rIHDR')],
-    ['a picture', latin1('\xff\xd8\xff\xe0\0\x10JFIF\0')],
-    ['a picture', latin1('GIF89a\x01\0\x01\0')],
-    ['a picture', latin1('RIFF\n\0\0\0WEBPVP8 ')],
-    ['a picture', latin1('\0\0\0\x18ftypheic')],
-    ['a PDF document', latin1('%PDF-1.7\n%\xe2\xe3\xcf\xd3\n1 0 obj')],
-    ['a PDF document', latin1('%PDF-1.1\n1 0 obj')],
-    ['a ZIP archive or an office document', latin1('PK\x03\x04\x14\0')],
-    ['a ZIP archive or an office document', latin1(`PK\x05\x06${'\0'.repeat(18)}`)],
-    ['an archive', new Uint8Array(gzipSync(readExample('register.edn')))],
-    ['a binary file', latin1('\x7fELF\x02\x01\x01\0\0\0\0\0')],
-    ['a binary file', new Uint8Array(10_000)],
-    ...[1, 2, 3].map((seed) => ['a binary file', noise(seed)] as const),
-  ])('is identified as %s (%#)', async (kind, bytes) => {
-    await expect(openContent(bytes)).rejects.toThrow(`file is ${kind}, not a run.`);
+  test('is rejected if it is not UTF-8', async () => {
+    await expect(openContent(Buffer.from(`\ufeff${readExample('register.edn')}`, 'utf16le'))).rejects.toThrow(
+      'save it as UTF-8',
+    );
   });
 
   test.each(['# Notes\n\nDear diary', '{ "name": "shop" }', 'a,b\n1,2\n'])('is rejected: %j', async (text) => {
     await expect(openContent(text)).rejects.toThrow('file is not a run. Open a saved run,');
-  });
-
-  test('is not confused with a history in another encoding', async () => {
-    const text = readExample('register.edn');
-    const { finding } = await openContent(text);
-    for (const bom of ['', '\ufeff']) {
-      const littleEndian = Buffer.from(bom + text, 'utf16le');
-      expect((await openContent(littleEndian)).finding).toEqual(finding);
-      expect((await openContent(littleEndian.swap16())).finding).toEqual(finding);
-    }
-    await expect(openContent(latin1(`; caf\xe9\n${text}`))).rejects.toThrow('iconv');
   });
 
   test('is rejected without being read if it is too large', async () => {
@@ -359,10 +330,10 @@ describe('a log with vector clocks', () => {
 });
 
 test.each(['stale-read.trace.json', 'register.edn', 'orders.shiviz'])(
-  '%s gives the same result in UTF-16 with CRLF, as PowerShell writes it',
+  '%s gives the same result with a byte-order mark and CRLF',
   async (name) => {
     const text = readExample(name);
-    const saved = new Uint8Array(Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'));
+    const saved = new Uint8Array(Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`));
     expect((await openContent(saved, BUG)).finding).toEqual((await openContent(text, BUG)).finding);
   },
 );

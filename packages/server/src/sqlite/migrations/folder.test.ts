@@ -105,14 +105,9 @@ it.each([
   expect(await readMigrations(createFolder({ '1.sql': sql }))).toEqual([{ name: '1', sql }]);
 });
 
-it('reads the same SQL from UTF-8 and UTF-16, with a byte-order mark and either line ending', async () => {
-  const windowsSql = "\ufeffselect 'é';\r\nselect 2;";
-  const folder = createFolder({
-    '1.sql': windowsSql,
-    '2.sql': Buffer.from(windowsSql, 'utf16le'),
-    '3.sql': Buffer.from(windowsSql, 'utf16le').swap16(),
-  });
-  expect((await readMigrations(folder)).map(({ sql }) => sql)).toEqual(Array(3).fill("select 'é';\nselect 2;"));
+it('reads SQL with a byte-order mark and Windows line endings', async () => {
+  const folder = createFolder({ '1.sql': "\ufeffselect 'é';\r\nselect 2;" });
+  expect(await readMigrations(folder)).toEqual([{ name: '1', sql: "select 'é';\nselect 2;" }]);
 });
 
 it.each<[string, Record<string, string | Uint8Array>, RegExp]>([

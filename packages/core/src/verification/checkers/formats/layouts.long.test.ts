@@ -61,13 +61,10 @@ const TEXT_VARIANTS: Readonly<Record<string, (text: string) => string>> = {
   'in a Markdown code fence': (text) => `\`\`\`\n${text}\n\`\`\`\n`,
 };
 
-const utf16 = (text: string): Uint8Array => new Uint8Array(Uint16Array.from(text, (unit) => unit.charCodeAt(0)).buffer);
 const ENCODINGS: Readonly<Record<string, (text: string) => Uint8Array | string>> = {
   text: (text) => text,
   'UTF-8': utf8,
   'UTF-8 with a BOM': (text) => utf8(`\ufeff${text}`),
-  'UTF-16 with a BOM': (text) => utf16(`\ufeff${text}`),
-  'UTF-16': utf16,
 };
 
 const oneOf = <Value>(choices: Readonly<Record<string, Value>>): fc.Arbitrary<string> =>
