@@ -1,6 +1,6 @@
 /** Formats `1234567` as `1,234,567`, in every locale. */
 export function formatCount(count: number): string {
-  return String(Math.round(count)).replace(/\B(?=(\d{3})+(?!\d))/g, ',');
+  return Math.round(count).toLocaleString('en');
 }
 
 /** Returns `1 seed` or `2 seeds`. */

@@ -9,7 +9,7 @@
  */
 
 import { assert } from '../base/assert.ts';
-import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
+import { ByteReader, ByteWriter, concatBytes, EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 import { classifySystemError, explainSystemError } from '../base/system-errors.ts';
@@ -162,7 +162,7 @@ export class SnapshotDecoder extends SerializableState {
 
   /** Consumes the next bytes of the file. Throws `MalformedBytes`. */
   write(bytes: Uint8Array): void {
-    let rest = concat(this.#buffered, bytes);
+    let rest = this.#buffered.length === 0 ? bytes : concatBytes([this.#buffered, bytes]);
     if (this.#name === null && rest.length >= HEADER_BYTES) {
       this.#name = decodeHeader(rest);
       this.#crc = crc32c(rest, 0, HEADER_BYTES);
@@ -245,14 +245,6 @@ function decodeHeader(bytes: Uint8Array): SnapshotId {
   const [indexLow, indexHigh, termLow, termHigh] = [reader.u32(), reader.u32(), reader.u32(), reader.u32()];
   if (reader.u32() !== crc32c(bytes, 0, HEADER_BYTES - 4)) throw malformedError('its header is damaged');
   return { index: indexHigh * UINT32_RANGE + indexLow, term: termHigh * UINT32_RANGE + termLow };
-}
-
-function concat(a: Uint8Array, b: Uint8Array): Uint8Array {
-  if (a.length === 0) return b;
-  const bytes = new Uint8Array(a.length + b.length);
-  bytes.set(a);
-  bytes.set(b, a.length);
-  return bytes;
 }
 
 function malformedError(reason: string, advice = 'Use another snapshot.'): PolderError {

@@ -1,5 +1,5 @@
 /** Block layout: length (4 bytes), running CRC-32C over this and all earlier blocks' contents (4 bytes), content. */
-import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
+import { ByteReader, ByteWriter, concatBytes, EMPTY_BYTES } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 
@@ -32,7 +32,7 @@ export class BlockReader {
 
   /** Consumes bytes and calls `onBlock` for each complete block. Throws `MalformedBytes`. */
   write(bytes: Uint8Array, onBlock: (content: Uint8Array) => void): void {
-    let rest = this.#pending.length === 0 ? bytes : concat(this.#pending, bytes);
+    let rest = this.#pending.length === 0 ? bytes : concatBytes([this.#pending, bytes]);
     while (rest.length >= HEADER_BYTES) {
       const header = new ByteReader(rest);
       const length = header.u32();
@@ -57,13 +57,6 @@ export class BlockReader {
     this.#pending = reader.bytes();
     this.#crc = reader.u32();
   }
-}
-
-function concat(a: Uint8Array, b: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(a.length + b.length);
-  bytes.set(a);
-  bytes.set(b, a.length);
-  return bytes;
 }
 
 export function malformedSnapshot(reason: string, advice = 'Use another snapshot.'): PolderError {

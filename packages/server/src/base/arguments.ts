@@ -6,7 +6,6 @@
 import { argumentChecks, type FieldValidators, type Validator } from '@polder/core';
 import { toMs } from './duration.ts';
 import { OperationError } from './errors.ts';
-import { isWellFormed } from './unicode.ts';
 
 export type { FieldValidators, Validator };
 export const {
@@ -65,7 +64,7 @@ export function checkArgument(validator: Validator, value: unknown, name: string
 
 /** Rejects strings with a lone surrogate. UTF-8 cannot represent one, so different strings could encode identically. */
 function isWellFormedString(value: unknown): boolean {
-  return typeof value === 'string' && isWellFormed(value);
+  return typeof value === 'string' && value.isWellFormed();
 }
 
 function isNumber(value: unknown): boolean {

@@ -1,4 +1,5 @@
 import { compareBytes } from '@polder/core';
+import { concatBytes } from '@polder/core/internal';
 import { corruptStoreError, type ScanVisitor, type Tree } from '@polder/core/kv';
 import { verifyLink } from './link-counts.ts';
 import { translateReadError } from './lmdb-errors.ts';
@@ -202,16 +203,6 @@ export class LmdbTree implements Tree {
 function toShortKeyRange(from: Uint8Array, to: Uint8Array | null): { start: Uint8Array; end?: Uint8Array } {
   const start = from.length === 0 ? FIRST_KEY : from.subarray(0, LINK_BYTES);
   return to === null ? { start } : { start, end: to.subarray(0, LINK_BYTES) };
-}
-
-function concatBytes(pieces: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(pieces.reduce((length, piece) => length + piece.length, 0));
-  let offset = 0;
-  for (const piece of pieces) {
-    bytes.set(piece, offset);
-    offset += piece.length;
-  }
-  return bytes;
 }
 
 function isAtOrAfter(piece: Uint8Array, to: Uint8Array | null): boolean {

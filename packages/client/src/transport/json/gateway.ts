@@ -1,6 +1,7 @@
 /** Sends requests to one member's JSON gateway, with `fetch`. */
 
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
+import { concatBytes } from '../../support/concat-bytes.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { type SocketAddress, toSocketAddress } from '../../support/socket-address.ts';
 import type { MemberCallOptions } from '../http2/member-connection.ts';
@@ -250,20 +251,10 @@ async function* readLines(reader: ReadableStreamDefaultReader<Uint8Array>): Asyn
     if (done) return;
     let rest = value;
     for (let end = rest.indexOf(NEWLINE); end >= 0; end = rest.indexOf(NEWLINE)) {
-      yield concat([...parts, rest.subarray(0, end)]);
+      yield concatBytes([...parts, rest.subarray(0, end)]);
       parts = [];
       rest = rest.subarray(end + 1);
     }
     if (rest.length > 0) parts.push(rest);
   }
-}
-
-function concat(parts: readonly Uint8Array[]): Uint8Array {
-  const joined = new Uint8Array(parts.reduce((length, part) => length + part.length, 0));
-  let offset = 0;
-  for (const part of parts) {
-    joined.set(part, offset);
-    offset += part.length;
-  }
-  return joined;
 }

@@ -3,11 +3,13 @@
  * Captions are for beginners: "saved" means committed, a "cut" is a partition, and a replica "loses patience" when its
  * election timeout expires.
  */
+
 import { type SentenceParts, toPlainText } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/partition.ts';
 import type { Narration } from '../../run/playback-speed.ts';
 import { countUntil, type Recording } from '../../run/recording.ts';
 import { findLeader, memberName, type Scene, type SceneMember, termName } from '../../run/scene.ts';
+import { capitalize } from '../capitalize.ts';
 
 /** A headline and its explanation. */
 export interface Caption {
@@ -272,8 +274,4 @@ function listNames(members: readonly SceneMember[]): (string | number)[] {
 /** Formats `x=1` as `x = 1`, for sentences. */
 export function formatWrite(text: string): string {
   return text.replace('=', ' = ');
-}
-
-function capitalize(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -2,8 +2,10 @@
  * Builds the Consistency view's caption for a snapshot of the replicas. The caption says what a read returns at each
  * consistency level.
  */
+
 import { LEVELS, type Level } from '@polder/core/registers';
 import { memberName } from '../../run/scene.ts';
+import { capitalize } from '../capitalize.ts';
 import type { Action } from './actions.ts';
 import type { ReadResult, RegisterSnapshot } from './register-cluster.ts';
 
@@ -111,8 +113,4 @@ function formatList(words: readonly string[]): string {
   if (words.length < 2) return words.join('');
   // A non-breaking space keeps the last two words on one line.
   return `${words.slice(0, -1).join(', ')} and\u00a0${words.at(-1)}`;
-}
-
-function capitalize(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }

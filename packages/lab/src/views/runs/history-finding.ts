@@ -2,6 +2,7 @@
  * Describes what a consistency checker found in a history. In a `Finding`, the result `kept` means no violation and
  * `broken` means a violation. `more` is the explanation below the title.
  */
+
 import {
   checkKv,
   checkLinearizable,
@@ -19,6 +20,7 @@ import {
 } from '@polder/core/checkers';
 import { printableText } from '@polder/core/clocks';
 import { replaceUnquoted } from '../../run/replace-unquoted.ts';
+import { capitalize } from '../capitalize.ts';
 import { formatOperation, formatValue, pluralize } from './format.ts';
 import type { Finding, Step } from './opened-file.ts';
 
@@ -216,8 +218,4 @@ function getWrittenValue({ f, value }: Operation): unknown {
 /** Returns the chart's ID for an operation's completion event, or for its invocation if it never completed. */
 function chartEventId({ invokedAt, completedAt }: Pick<Operation, 'invokedAt' | 'completedAt'>): number {
   return Number.isFinite(completedAt) ? completedAt : invokedAt;
-}
-
-function capitalize(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }

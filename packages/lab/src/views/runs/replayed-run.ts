@@ -3,6 +3,7 @@
 import { checkLinearizable, type HistoryEvent, pairOperations } from '@polder/core/checkers';
 import { causalSlice, type StoryStep, type TracedViolation } from '@polder/core/simulation';
 import { memberName, replaceIdsWithNames } from '../../run/scene.ts';
+import { capitalize } from '../capitalize.ts';
 import { describeViolation } from './history-finding.ts';
 import type { Finding, OpenedFile, Step } from './opened-file.ts';
 import { computeSpans, describeSteps, responseMarkId, stepMarkId, traceChart } from './trace-chart.ts';
@@ -122,10 +123,6 @@ function describeLastEvents(slice: Steps): Finding['order'] {
     return { id: stepMarkId(anchor), text: describeSteps(group), after: `${(first.atUs / 1_000).toFixed(1)} ms` };
   });
   return { title: LAST_EVENTS_TITLE, steps, leftOut: groups.length - shownGroups.length };
-}
-
-function capitalize(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 /** Returns one to three sentences about the replica that gave this response, or '' if there is nothing notable. */

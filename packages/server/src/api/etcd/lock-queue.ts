@@ -2,7 +2,9 @@
  * The wait queue behind etcd's locks and elections (etcd: client/v3/concurrency): keys under a common prefix, each
  * attached to its owner's lease. The owner of the oldest key holds the lock until the key is deleted.
  */
+
 import { utf8 } from '@polder/core';
+import { concatBytes } from '@polder/core/internal';
 import {
   type Compare,
   type KeyRange,
@@ -101,7 +103,7 @@ export class LockQueue {
    */
   async #join(name: Uint8Array, requestedLease: LeaseId, value: Uint8Array): Promise<QueuedWaiter> {
     const lease = requestedLease === NO_LEASE ? await this.#grantLease() : requestedLease;
-    const key = concatBytes(queueRange(name).key, utf8(BigInt.asUintN(64, lease).toString(16)));
+    const key = concatBytes([queueRange(name).key, utf8(BigInt.asUintN(64, lease).toString(16))]);
     const put: PutRequest = { type: 'put', key, value, lease, prevKv: true };
     const { header, prevKv } = await executeRequest(this.#store, put, 'put', NEVER_ABORTED);
     return {
@@ -187,12 +189,5 @@ function compareCreateRevision(key: Uint8Array, createRevision: number): Compare
 
 function queueRange(name: Uint8Array): { type: 'range'; key: Uint8Array; rangeEnd: Uint8Array } {
   // The range of all keys that begin with the name and a slash. In ASCII, `0` is the character after `/`.
-  return { type: 'range', key: concatBytes(name, utf8('/')), rangeEnd: concatBytes(name, utf8('0')) };
-}
-
-function concatBytes(a: Uint8Array, b: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(a.length + b.length);
-  bytes.set(a);
-  bytes.set(b, a.length);
-  return bytes;
+  return { type: 'range', key: concatBytes([name, utf8('/')]), rangeEnd: concatBytes([name, utf8('0')]) };
 }

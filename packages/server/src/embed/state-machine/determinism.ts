@@ -5,8 +5,9 @@
  * snapshots and a restore per command.
  */
 import { equalBytes, PolderError, text } from '@polder/core';
+import { concatBytes } from '@polder/core/internal';
 import { requireFinished, requireSync } from './callbacks.ts';
-import { concatBytes, encodeAll, type StateCodec } from './codec/codec.ts';
+import { encodeAll, type StateCodec } from './codec/codec.ts';
 import { isExtendedFormat } from './codec/exact-decoding.ts';
 import { CANONICAL_MODES } from './codec/exact-encoding.ts';
 import type { ResultCodec } from './codec/result-codec.ts';

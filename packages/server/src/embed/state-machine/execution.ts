@@ -15,11 +15,11 @@ import {
   SessionTable,
   writeFormat,
 } from '@polder/core';
+import { concatBytes } from '@polder/core/internal';
 import { classifyError } from '../../base/system-errors.ts';
 import { decodeEnvelope, type Envelope } from '../sessions/envelope.ts';
 import { type DedupVerdict, isSameProcess, type Origin, SessionRecords } from '../sessions/session-records.ts';
 import { requireSync } from './callbacks.ts';
-import { concatBytes } from './codec/codec.ts';
 import type { Primitive, ResultCodec } from './codec/result-codec.ts';
 import type { ApplyContext } from './state-machine.ts';
 

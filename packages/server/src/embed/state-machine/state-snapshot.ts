@@ -5,8 +5,8 @@
  * `prepare` encodes a small part, and returns whether the encoding is finished.
  */
 import { assert, ByteReader, ByteWriter, PolderError, type SnapshotSource, type SnapshotStage } from '@polder/core';
+import { concatBytes } from '@polder/core/internal';
 import { asError } from '../../base/errors.ts';
-import { concatBytes } from './codec/codec.ts';
 import type { StateDecoding } from './codec/json-decoding.ts';
 import { EMPTY_BYTES, type StateEncoding } from './codec/json-encoding.ts';
 

@@ -4,7 +4,6 @@
  */
 import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { isWellFormed } from '../../../base/unicode.ts';
 
 /** Matches a JSON string, and the colon after it if it is a field name. */
 const STRING = /"([^"\\]*(?:\\.[^"\\]*)*")(\s*:)?/gs;
@@ -58,7 +57,7 @@ function parseWithNumberedKeys(json: string): unknown {
     );
     const value = parseWithSource(numberedJson, (_, each, { source }) => {
       // A lone surrogate such as \ud800 would be replaced in UTF-8, which changes the string.
-      if (typeof each === 'string') isValidUnicode &&= isWellFormed(each);
+      if (typeof each === 'string') isValidUnicode &&= each.isWellFormed();
       return typeof each === 'number' ? new NumberLiteral(source) : each;
     });
     if (isValidUnicode) return value;

@@ -1,7 +1,8 @@
 import { deepStrictEqual } from 'node:assert';
 import { text, utf8 } from '@polder/core';
+import { concatBytes } from '@polder/core/internal';
 import { expect, test } from 'vitest';
-import { concatBytes, encodeAll, jsonCodec, stateCodec } from './codec.ts';
+import { encodeAll, jsonCodec, stateCodec } from './codec.ts';
 import { ExactDecoding } from './exact-decoding.ts';
 import { CANONICAL_MODES, type EncodingOptions, ExactEncoding } from './exact-encoding.ts';
 

@@ -2,7 +2,9 @@
  * An incremental JSON decoder. It handles input of any size without blocking for long. Large values are assembled from
  * parts, and `JSON.parse` decodes each part.
  */
+
 import { text } from '@polder/core';
+import { concatBytes } from '@polder/core/internal';
 import { EMPTY_BYTES } from './json-encoding.ts';
 
 /** An incremental decoder for one value. */
@@ -51,7 +53,8 @@ export class JsonDecoding implements StateDecoding<unknown> {
 
   write(bytes: Uint8Array): void {
     for (let from = 0; from < bytes.length; from += this.#partBytes) {
-      this.#undecodedBytes = concatBytes(this.#undecodedBytes, bytes.subarray(from, from + this.#partBytes));
+      const part = bytes.subarray(from, from + this.#partBytes);
+      this.#undecodedBytes = this.#undecodedBytes.length === 0 ? part : concatBytes([this.#undecodedBytes, part]);
       while (
         this.#innermost.stringFragments === null
           ? this.#readElements()
@@ -198,12 +201,4 @@ function findSafeSplitPoint(bytes: Uint8Array): number {
     if (bytes[offset] === BACKSLASH) return backslashesBefore(bytes, offset) % 2 === 0 ? offset : end;
   }
   return end;
-}
-
-function concatBytes(first: Uint8Array, second: Uint8Array): Uint8Array {
-  if (first.length === 0) return second;
-  const bytes = new Uint8Array(first.length + second.length);
-  bytes.set(first);
-  bytes.set(second, first.length);
-  return bytes;
 }

@@ -1,7 +1,8 @@
 import { text } from '@polder/core';
+import { concatBytes } from '@polder/core/internal';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { concatBytes, encodeAll } from './codec.ts';
+import { encodeAll } from './codec.ts';
 import { JsonDecoding } from './json-decoding.ts';
 import { JsonEncoding } from './json-encoding.ts';
 

@@ -1,9 +1,10 @@
 /** Encodes the results of commands. That copies them, because they may alias state that changes later. */
 import { PolderError } from '@polder/core';
+import { concatBytes } from '@polder/core/internal';
 import { requireSync } from '../callbacks.ts';
 import type { ValueCodec } from '../state-machine.ts';
 import { DICTIONARY, EXACT_KINDS } from './changes.ts';
-import { concatBytes, encodeAll, jsonCodec } from './codec.ts';
+import { encodeAll, jsonCodec } from './codec.ts';
 import { ExactDecoding, isExtendedFormat } from './exact-decoding.ts';
 import { ExactEncoding } from './exact-encoding.ts';
 import { ValueWalk } from './value-walk.ts';

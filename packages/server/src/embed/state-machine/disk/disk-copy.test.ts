@@ -1,5 +1,5 @@
+import { concatBytes } from '@polder/core/internal';
 import { describe, expect, test } from 'vitest';
-import { concatBytes } from '../codec/codec.ts';
 import { DiskSnapshotReceiver, DiskSnapshotSource } from './disk-copy.ts';
 
 const CHUNKS = [Uint8Array.of(1, 1, 1), Uint8Array.of(2, 2, 2), Uint8Array.of(3, 3, 3)];

@@ -9,9 +9,9 @@
  */
 import { createHash, type Hash } from 'node:crypto';
 import { assert, isCorruptStore, PolderError, type SnapshotSource } from '@polder/core';
+import { concatBytes } from '@polder/core/internal';
 import { asError } from '../../../base/errors.ts';
 import { ignoreRejection, requireSync } from '../callbacks.ts';
-import { concatBytes } from '../codec/codec.ts';
 import { stateMachineError } from '../execution.ts';
 
 const LENGTH_BYTES = 4;
