@@ -61,7 +61,10 @@ export function withRecipes(basicStore: BasicStore, clock: Clock = systemClock):
     clock,
     closeSignal: closeController.signal,
     pendingWork: new Set(),
-    findConnectFailure: () => TransportStore.findConnectFailure(basicStore),
+    explainTimeout(error) {
+      const cause = TransportStore.findConnectFailure(basicStore);
+      if (cause !== null) Object.assign(error, { message: `${error.message} Last error: ${cause.message}.`, cause });
+    },
   };
   const markers = new CommitMarkers(store, () => clock.random());
   const queues = new Queues(context);

@@ -4,7 +4,7 @@
  */
 import { getRoundTrips, type RecipeContext } from '../recipes/shared/context.ts';
 import type { Transaction } from '../store/types.ts';
-import { abortError, explainTimeout, unlessAborted, withDeadline } from '../support/deadline.ts';
+import { abortError, unlessAborted, withDeadline } from '../support/deadline.ts';
 import { ClientError, type ErrorCode } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { OUTCOME_UNKNOWN_ADVICE } from './entries.ts';
@@ -143,7 +143,9 @@ export class AddBatcher {
     } while (call.timeoutMs === undefined && remainingMs > 0);
     const waitedMs = call.timeoutMs ?? Math.round(clock.monotonicMs() - calledAtMs);
     const message = `No member responded within ${waitedMs} ms. ${OUTCOME_UNKNOWN_ADVICE}`;
-    controller.abort(explainTimeout(this.#context, new ClientError('Timeout', 'unknown', message)));
+    const error = new ClientError('Timeout', 'unknown', message);
+    this.#context.explainTimeout?.(error);
+    controller.abort(error);
   }
 
   #abandon(add: PendingAdd): void {

@@ -14,15 +14,8 @@ export interface Deadline {
 interface Environment {
   readonly clock: Clock;
   readonly closeSignal?: AbortSignal;
-  /** Returns why the store has no connection, or null. */
-  readonly findConnectFailure?: () => Error | null;
-}
-
-/** Adds the likely cause to a timeout, such as an address that leads to another cluster. */
-export function explainTimeout({ findConnectFailure }: Environment, error: ClientError): ClientError {
-  const cause = findConnectFailure?.() ?? null;
-  if (cause !== null) Object.assign(error, { message: `${error.message} Last error: ${cause.message}.`, cause });
-  return error;
+  /** Adds the likely cause to a timeout, such as an address that leads to another cluster. */
+  readonly explainTimeout?: (error: ClientError) => void;
 }
 
 /** Calls `work` with a signal that aborts when the caller's signal aborts, the timeout expires, or the store closes. */
@@ -35,8 +28,10 @@ export async function withDeadline<T>(
   const controller = new LinkedController(closeSignal, signal);
   if (timeoutMs !== null) {
     void clock.sleep(timeoutMs, controller.signal).then(() => {
-      if (!controller.signal.aborted)
-        controller.abort(createTimeoutError && explainTimeout(environment, createTimeoutError()));
+      if (controller.signal.aborted) return;
+      const error = createTimeoutError?.();
+      if (error !== undefined) environment.explainTimeout?.(error);
+      controller.abort(error);
     });
   }
   try {

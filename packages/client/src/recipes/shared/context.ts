@@ -20,8 +20,8 @@ export interface RecipeContext {
   readonly closeSignal: AbortSignal;
   /** The work that `close` waits for. */
   readonly pendingWork: Set<Promise<unknown>>;
-  /** Returns why the store has no connection, or null. */
-  readonly findConnectFailure?: () => Error | null;
+  /** Adds the likely cause to a timeout, such as an address that leads to another cluster. */
+  readonly explainTimeout?: (error: Error) => void;
   /** Whether the recipe runs until the program stops it. Default: false. */
   readonly isLongRunning?: boolean;
 }

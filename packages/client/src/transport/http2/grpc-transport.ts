@@ -41,6 +41,10 @@ export class GrpcTransport extends RemoteTransport {
     this.#batcher = BatcherClass === null ? null : new BatcherClass(this.sender);
   }
 
+  get connectFailure(): Error | null {
+    return this.#requestConnections.usableConnection === null ? this.#requestConnections.connectFailure : null;
+  }
+
   override get encodesAtOnce(): boolean {
     return this.#batcher === null;
   }

@@ -45,11 +45,6 @@ export abstract class RemoteTransport implements Transport {
     return this.#closeController.signal;
   }
 
-  get connectFailure(): Error | null {
-    const { usableConnection, connectFailure } = this.#options.unaryConnections;
-    return usableConnection === null ? connectFailure : null;
-  }
-
   get encodesAtOnce(): boolean {
     return true;
   }
