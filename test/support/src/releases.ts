@@ -1,16 +1,7 @@
 /** The releases that must keep working, and how to build one from the git history. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { readRepoFile, root } from './tree.ts';
 
@@ -42,20 +33,26 @@ export function isInHistory({ commit }: Release): boolean {
 
 /** Returns the directory of a built release. The build is kept in `.cache` for later runs. */
 export function buildRelease({ commit }: Release): string {
-  const directory = join(root, '.cache/releases', commit);
-  const stamp = join(directory, '.built');
   // The build borrows this checkout's dependencies through links, which another lock file or path would outdate.
-  const inputs = `${root} ${hash('sha256', readRepoFile('package-lock.json'))}`;
-  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === inputs) return directory;
-  rmSync(directory, { recursive: true, force: true });
+  const inputs = hash('sha256', `${root} ${readRepoFile('package-lock.json')}`).slice(0, 12);
+  const target = join(root, '.cache/releases', `${commit}-${inputs}`);
+  if (existsSync(target)) return target;
+  // Several test files may build the release at once. The first to finish wins.
+  const directory = `${target}.${process.pid}`;
   mkdirSync(directory, { recursive: true });
-  const sources = execFileSync('git', ['archive', commit], { cwd: root, maxBuffer: Infinity });
-  execFileSync('tar', ['-xf', '-'], { cwd: directory, input: sources });
-  linkDependencies(directory);
-  const env = { ...process.env, PATH: `${join(directory, 'node_modules/.bin')}${delimiter}${process.env['PATH']}` };
-  execFileSync('npm', ['run', 'build'], { cwd: directory, env, stdio: 'pipe', timeout: BUILD_TIMEOUT_MS });
-  writeFileSync(stamp, inputs);
-  return directory;
+  try {
+    const sources = execFileSync('git', ['archive', commit], { cwd: root, maxBuffer: Infinity });
+    execFileSync('tar', ['-xf', '-'], { cwd: directory, input: sources });
+    linkDependencies(directory);
+    const env = { ...process.env, PATH: `${join(directory, 'node_modules/.bin')}${delimiter}${process.env['PATH']}` };
+    execFileSync('npm', ['run', 'build'], { cwd: directory, env, stdio: 'pipe', timeout: BUILD_TIMEOUT_MS });
+    renameSync(directory, target);
+  } catch (error) {
+    if (!existsSync(target)) throw error;
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
+  return target;
 }
 
 function linkDependencies(directory: string): void {
