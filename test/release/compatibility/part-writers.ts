@@ -1,13 +1,14 @@
 /** Writes each part of a new archive, and returns its `expected.json`. A writer may also save `DIRECTORY.backup`. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { appendFileSync, existsSync, readFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type AddOptions, connect } from '@polder/client';
 import { RegisterStore } from '@polder/client/express-session';
 import type { Member, SessionToken } from '@polder/server';
+import { temporaryDirectory } from '@polder/test-support/directories';
 import { waitFor } from '@polder/test-support/waiting';
 import {
   createCommand,
@@ -234,6 +235,32 @@ async function writeQueues(directory: string): Promise<ExpectedQueues> {
   return { ...setup, prefix: 'shop/', queues: { mail } };
 }
 
+/**
+ * Returns the keys of a queue in the second layout, after a worker has converted the first two jobs of each group. Both
+ * wait for a retry with a named slot. No old key is left of `ann`, and `bob` has an old backlog.
+ */
+async function writeHalfConvertedQueue(directory: string): Promise<{ entries: string[][]; capturedAtMs: number }> {
+  const [{ clientUrl }] = await startStore(temporaryDirectory(), { options: { cluster: 'queues' }, names: ONE });
+  const store = await connect([`${clientUrl}`], { timeout: '60s' });
+  const queue = store.queue('mail');
+  // Producers use the second layout while a worker of that layout is registered.
+  await store.put('queues/mail/workers/5ea0', '');
+  for (const id of ['ann 1', 'ann 2', 'bob 1', 'bob 2', 'bob 3', 'bob 4'])
+    await queue.add(id, { id, key: id.slice(0, 3), concurrency: 2 });
+  await store.delete('queues/mail/workers/5ea0');
+  const stopController = new AbortController();
+  let failures = 0;
+  const handler = () => {
+    if (++failures === 4) stopController.abort();
+    throw Object.assign(new Error('no such address'), { stack: '' });
+  };
+  await queue.work(handler, { retry: () => '1h', signal: stopController.signal });
+  for (const id of ['ann 3', 'ann 4']) await queue.add(id, { id, key: 'ann', concurrency: 2 });
+  mkdirSync(directory);
+  const { entries } = await store.range({ prefix: 'queues/' });
+  return { entries: entries.map(({ key, text }) => [key, text]), capturedAtMs: Date.now() };
+}
+
 /** Leaves a snapshot and later commands. With `isKilled`, it leaves the members running. */
 async function writeMachine(directory: string, machine: MachineName, isKilled = false): Promise<ExpectedMachine> {
   const kept = { numbers: [Number.NaN, -Infinity], pattern: /a+/g, bytes: new BigInt64Array([-1n]), cycle: {} };
@@ -299,6 +326,7 @@ export const PART_WRITERS: Readonly<Record<string, (directory: string) => Promis
     writeRegisters(directory, { options: { cluster: 'registers', registers: REGISTERS }, names: THREE }, true),
   sessions: writeSessions,
   queues: writeQueues,
+  'half-converted-queue': writeHalfConvertedQueue,
   ledger: (directory) => writeMachine(directory, 'ledger'),
   'ledger-token': writeLedgerToken,
   journal: (directory) => writeMachine(directory, 'journal'),

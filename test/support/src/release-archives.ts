@@ -45,6 +45,7 @@ const PARTS = {
   // Each of these serves the tests of one migration, which are next to that migration's code.
   'first-queue-layout': { only: '5e5c253c' },
   'second-queue-layout': { only: 'ed9b8186' },
+  'half-converted-queue': { only: 'd0ed88189' },
   'sqlite-changesets': { only: 'ed9b8186' },
   'store-without-checksums': { only: 'ed9b8186' },
   'registers-of-rules-4': { only: '339e4d83' },
