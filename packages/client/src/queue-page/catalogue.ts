@@ -2,6 +2,7 @@
 
 import { QueueControl, type QueueCounts } from '../queue/control.ts';
 import { prefixEnd, QueueKeys } from '../queue/keys.ts';
+import { OldKeys } from '../queue/migrations/old-keys.ts';
 import { SortKeyGenerator } from '../queue/sort-keys.ts';
 import { chunk, getWithLimits } from '../queue/transactions.ts';
 import { checkName } from '../recipes/shared/arguments.ts';
@@ -97,7 +98,7 @@ export class Catalogue {
       if (names.size + unrelatedCount > MAX_DISCOVERED) throw tooManyQueuesError();
       if (count === 1) return [];
       const rest: Gap = [`${key}\0`, to];
-      const prefixes = name === null ? findSkippablePrefixes(key) : new QueueKeys(name).prefixes;
+      const prefixes = name === null ? findSkippablePrefixes(key) : listPrefixes(name);
       return subtractPrefixes(
         count < GAP_SPLIT_THRESHOLD ? [rest] : splitGap(rest, commonPrefixLength(from, key)),
         prefixes,
@@ -108,11 +109,16 @@ export class Catalogue {
       const { read } = await this.#store.txn([], reads);
       return batch.flatMap((gap, index) => narrowGap(gap, read[index] as RangeResult));
     };
-    const knownPrefixes = this.#knownNames.flatMap((name) => new QueueKeys(name).prefixes);
+    const knownPrefixes = this.#knownNames.flatMap((name) => listPrefixes(name));
     let gaps = subtractPrefixes([[ROOT, prefixEnd(ROOT)]], knownPrefixes);
     while (gaps.length > 0) gaps = (await mapConcurrently(chunk(gaps, GAPS_PER_READ), search)).flat();
     return names;
   }
+}
+
+function listPrefixes(name: string): string[] {
+  const keys = new QueueKeys(name);
+  return [...keys.prefixes, ...new OldKeys(keys).prefixes];
 }
 
 function tooManyQueuesError(): ClientError {
@@ -129,7 +135,7 @@ function parseQueueName(key: string): string | null {
   const parts = key.slice(ROOT.length).split('/');
   // The queue name is either percent-encoded or, in the oldest key layout, stored verbatim with its slashes.
   const candidates = [decode(parts[0] ?? ''), ...parts.map((_, length) => parts.slice(0, length).join('/'))];
-  const ownsKey = (name: string): boolean => new QueueKeys(name).prefixes.some((prefix) => key.startsWith(prefix));
+  const ownsKey = (name: string): boolean => listPrefixes(name).some((prefix) => key.startsWith(prefix));
   return candidates.find((name) => name !== '' && ownsKey(name)) ?? null;
 }
 

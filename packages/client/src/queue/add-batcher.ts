@@ -10,6 +10,7 @@ import { LinkedController } from '../support/linked-controller.ts';
 import { OUTCOME_UNKNOWN_ADVICE } from './entries.ts';
 import { assertInvariant } from './invariant.ts';
 import { QueueKeys } from './keys.ts';
+import { getMigrationProgressMs } from './migrations/old-jobs.ts';
 import { type AddRequest, Producer } from './producer.ts';
 import { replaceJob } from './replacements.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
@@ -133,7 +134,11 @@ export class AddBatcher {
     const { call, controller } = add;
     const calledAtMs = clock.monotonicMs();
     const progressMs = (): number =>
-      Math.max(calledAtMs, Math.min(add.sentAtMs ?? Number.POSITIVE_INFINITY, this.#lastCommitMs));
+      Math.max(
+        calledAtMs,
+        getMigrationProgressMs(this.#sortKeys),
+        Math.min(add.sentAtMs ?? Number.POSITIVE_INFINITY, this.#lastCommitMs),
+      );
     let remainingMs = call.timeoutMs ?? DEFAULT_TIMEOUT_MS;
     do {
       await clock.sleep(remainingMs, controller.signal);

@@ -7,7 +7,8 @@ import { del } from '../store/operations.ts';
 import type { BasicStore, Entry, RequestOptions } from '../store/types.ts';
 import type { Clock } from '../support/clock.ts';
 import { prefixEnd, type QueueKeys } from './keys.ts';
-import { isFromEarlierRelease, parseTimestamp } from './sort-keys.ts';
+import { isOldSortKey } from './migrations/old-keys.ts';
+import { parseTimestamp } from './sort-keys.ts';
 import { chunk, isUnchanged, packOperations, when } from './transactions.ts';
 
 /** A day, and an hour for sharing a lease and for the skew of clocks. */
@@ -17,10 +18,10 @@ const ADDS_PER_SWEEP = 500;
 const SWEEP_SIZE = 2 * ADDS_PER_SWEEP;
 const DELETES_PER_TXN = 100;
 
-/** A dedup key holds its job's sort key. Those of earlier releases end with their lease, as they always did. */
+/** A dedup key holds its job's sort key. */
 export function isExpiredId({ text }: Entry, clock: Clock): boolean {
   const timestampMs = parseTimestamp(text);
-  return timestampMs > 0 && !isFromEarlierRelease(text) && timestampMs + ID_LIFETIME_MS < clock.wallMs();
+  return timestampMs > 0 && !isOldSortKey(text) && timestampMs + ID_LIFETIME_MS < clock.wallMs();
 }
 
 export async function deleteIfUnchanged(

@@ -1,8 +1,7 @@
 /** Implements the `replace` option of a queue's `add`. Each such call needs several requests. */
 import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
-import { unlessAborted } from '../support/deadline.ts';
-import { QueueControl } from './control.ts';
-import { MAX_REMOVALS_PER_TXN, mergeRemovals } from './lookup.ts';
+import { createCallScope } from './call-scope.ts';
+import { JobLookup, MAX_REMOVALS_PER_TXN, mergeRemovals } from './lookup.ts';
 import type { AddRequest, Producer } from './producer.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 import { isUnchanged } from './transactions.ts';
@@ -15,15 +14,13 @@ export async function replaceJob(
   job: AddRequest,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const control = new QueueControl(context, job.keys, sortKeys);
+  const lookup = new JobLookup(createCallScope({ context, keys: job.keys, sortKeys }, { signal }));
   const idKey = job.idKey as string;
   for (;;) {
     // Every `add` with this id writes its dedup key, and the commit requires that key to be unchanged. So two
     // concurrent calls cannot both conclude that no job is waiting.
     const { entry } = await retryUntilAnswered(context, signal, () => context.store.get(idKey, { signal }));
-    const { waiting, running } = await retryUntilAnswered(context, signal, () =>
-      unlessAborted(control.find(job.id, true), signal),
-    );
+    const { waiting, running } = await retryUntilAnswered(context, signal, () => lookup.find(job.id, true));
     const jobs = [
       ...waiting,
       ...running.flatMap(({ supersession }) => (supersession === null ? [] : { removal: supersession })),

@@ -60,11 +60,6 @@ export function parseTimestamp(sortKey: string): number {
   return Number(sortKey.slice(0, TIME_DIGITS)) || 0;
 }
 
-/** Releases up to 0.3.0 write the process id in lower case, and read it in either case. */
-export function isFromEarlierRelease(sortKey: string): boolean {
-  return /[a-z]/.test(sortKey.slice(-PROCESS_DIGITS));
-}
-
 /** Returns when the job may start, or 0 if it need not wait. */
 export function parseDueMs(sortKey: string): number {
   return sortKey[TIME_DIGITS] === '_' ? parseTimestamp(sortKey) : 0;

@@ -13,6 +13,7 @@ import { Dispatcher } from './dispatcher.ts';
 import { EventLoopMonitor } from './event-loop-monitor.ts';
 import type { QueueKeys } from './keys.ts';
 import type { WorkerScope } from './maintenance-task.ts';
+import { migrateQueue, startMigrator } from './migrations/worker-task.ts';
 import { JobPermits, type QueueRate } from './permits.ts';
 import { findNeighbors } from './quarantine.ts';
 import { Registration } from './registry.ts';
@@ -89,6 +90,7 @@ export class Worker<T> {
     const { signal } = this.#stopController;
     let registration: Registration | null = null;
     try {
+      await migrateQueue(this.#queue, signal);
       while (!signal.aborted) {
         registration = await this.#register();
         await this.#serve(registration);
@@ -120,6 +122,7 @@ export class Worker<T> {
     for (const signal of [claimController.signal, registration.heldKey.leaseLostSignal]) {
       signal.addEventListener('abort', dispatcher.alarm.wake, { once: true });
     }
+    startMigrator(scope);
     const rescuer = startRescuer(scope);
     registration.watch({
       onChange: () => {

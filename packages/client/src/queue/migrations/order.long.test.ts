@@ -4,8 +4,9 @@ import type { BasicStore } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
+import { SortKeyGenerator } from '../sort-keys.ts';
 
-const LEGACY_JOBS = 700;
+const OLD_JOBS = 700;
 const JOBS = 1_400;
 
 test.each(
@@ -15,7 +16,7 @@ test.each(
     { layout, workers: 1, jobMs: 5, priority: 'low', maxEarly: 0 } as const,
     { layout, workers: 4, jobMs: 50, priority: 'normal', maxEarly: 60 } as const,
   ]),
-)('legacy jobs ($layout layout) precede newer jobs: $workers workers, $jobMs ms, $priority', async (testCase) => {
+)('old jobs ($layout layout) precede newer jobs: $workers workers, $jobMs ms, $priority', async (testCase) => {
   // `maxEarly` is the number of positions by which a job may start ahead of FIFO order.
   const { layout, workers, jobMs, priority, maxEarly } = testCase;
   const clock = new VirtualClock();
@@ -29,14 +30,13 @@ test.each(
   };
   const store = connect();
   const values = Array.from({ length: JOBS }, (_, value) => value);
-  // Both layouts are legacy. Register a v2 worker, so that producers write v2 keys.
-  await store.put('queues/a/workers/5ea0', '');
-  for (const value of values.slice(0, LEGACY_JOBS)) {
-    await (layout === 'v1' ? store.put(`queues/a/jobs/${value}/value`, `${value}`) : store.queue('a').add(value));
+  const sortKeys = new SortKeyGenerator(clock);
+  for (const value of values.slice(0, OLD_JOBS)) {
+    if (layout === 'v1') await store.put(`queues/a/jobs/${value}/value`, `${value}`);
+    else await store.put(`queues/a/due/${sortKeys.create(0)}`, JSON.stringify({ id: `${value}`, value }));
   }
-  await store.delete('queues/a/workers/5ea0');
   await clock.sleep(60_000);
-  await store.queue('a').addAll(values.slice(LEGACY_JOBS).map((value) => ({ value, priority })));
+  await store.queue('a').addAll(values.slice(OLD_JOBS).map((value) => ({ value, priority })));
   const startOrder: number[] = [];
   const stop = new AbortController();
   const handler = async ({ value }: { readonly value: number }): Promise<void> => {

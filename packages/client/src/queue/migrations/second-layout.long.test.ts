@@ -1,14 +1,12 @@
-/**
- * Tests queues that still hold jobs in storage layout 2 ("legacy" jobs). In that layout, `lines/` holds the backlog of
- * each group (the jobs that share a key), and `taken/` holds the workers' claims. The current layout is under `.v3/`.
- */
 import { readExpected } from '@polder/test-support/release-archives';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { withRecipes } from '../../connect/with-recipes.ts';
+import { Catalogue } from '../../queue-page/catalogue.ts';
 import type { Job, Queue, Store } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
+import { formatTime } from '../sort-keys.ts';
 
 /**
  * The store entries of a queue, and when they were read. The queue has waiting jobs with and without group keys and
@@ -50,17 +48,11 @@ beforeEach(async () => {
 afterEach(() => clock.stop());
 
 test('jobs in storage layout 2 can be counted, found and changed before any worker runs (Q11)', async () => {
-  expect(await queue.status()).toEqual({ waiting: 12, running: 1, isPaused: false });
-  expect((await queue.waiting({ limit: 5 })).map(({ value }) => value)).toEqual([
-    'high',
-    'first',
-    'second',
-    'cy 1',
-    'low',
-  ]);
+  expect(await queue.status()).toEqual({ waiting: 13, running: 0, isPaused: false });
+  expect((await queue.waiting({ limit: 3 })).map(({ value }) => value)).toEqual(['high', 'running', 'first']);
   expect(await queue.get('A/1')).toMatchObject({ state: 'waiting', value: 'first' });
   expect(await queue.get('retried')).toMatchObject({ state: 'delayed', attempt: 1, error: 'no such address' });
-  expect(await queue.get('running')).toMatchObject({ state: 'running', key: 'ann', progress: 7 });
+  expect(await queue.get('running')).toMatchObject({ state: 'waiting', key: 'ann', attempt: 1 });
   expect(await queue.get('given up')).toMatchObject({ state: 'failed', failedMs: undefined });
   expect([await queue.cancel('cy 2'), await queue.cancel('cy 2'), await queue.cancel('retried')]).toEqual([
     true,
@@ -91,7 +83,7 @@ test('jobs in storage layout 2 can be counted, found and changed before any work
 });
 
 test.each([1, 4])(
-  '%i workers run legacy jobs in order, before newer jobs, and leave nothing behind (Q5, Q12)',
+  '%i workers run old jobs in order, before newer jobs, and leave nothing behind (Q5, Q12)',
   async (workers) => {
     await queue.addAll([
       { value: 'third' },
@@ -125,20 +117,70 @@ test.each([1, 4])(
   },
 );
 
-test('producers use storage layout 2 only while a legacy worker is registered', async () => {
-  const addAll = async (): Promise<void> => {
-    await queue.add('plain');
-    await store.transact((transaction) => queue.add('in a transaction', { key: 'dee', transaction }));
-    await queue.add('replacing', { id: `${server.revision}`, replace: true });
-  };
-  await store.put('queues/mail/workers/5ea0', '');
-  await addAll();
-  expect([await listKeysUnder('.v3/'), (await queue.status()).waiting]).toEqual([[], 15]);
-  await store.delete('queues/mail/workers/5ea0');
-  await queue.pause();
-  await addAll();
-  // The keyed job still uses the legacy layout, so that it queues behind its group's legacy backlog.
-  expect([(await listKeysUnder('.v3/data/')).length, (await listKeysUnder('lines/dee/')).length]).toEqual([2, 2]);
+test('the queue’s page counts the old jobs, and converts none (Q11)', async () => {
+  const { revision } = server;
+  expect(await new Catalogue('test', store, undefined).countAll()).toMatchObject([
+    { name: 'mail', waiting: 12, running: 1, failed: 1 },
+  ]);
+  expect(server.revision).toBe(revision);
+});
+
+/** Adds a job to a group's old backlog, as a producer does that has not been upgraded. */
+async function addOldJob(value: string, key: string, fields = {}): Promise<void> {
+  const sortKey = `${formatTime(clock.wallMs() + skewMs)}-${formatTime(server.revision)}`;
+  await store.put(`queues/mail/lines/${key}/${sortKey}`, JSON.stringify({ id: value, key, value, ...fields }));
+}
+
+test.each<[string, () => Promise<unknown>]>([
+  ['add', () => queue.add('dee 2', { key: 'dee' })],
+  ['replace', () => queue.add('dee 2', { id: 'dee 2', key: 'dee', replace: true })],
+  ['a transaction', () => store.transact((transaction) => queue.add('dee 2', { key: 'dee', transaction }))],
+  ['retry', () => store.put('queues/mail/failed/x', '{"key":"dee","value":"dee 2"}').then(() => queue.retry('x'))],
+])('a job by %s does not overtake one that was stored in the old layout after the migration (Q5)', async (_, add) => {
+  await queue.cancelAll();
+  await addOldJob('dee 1', 'dee');
+  await clock.sleep(10);
+  await add();
+  expect((await queue.waiting()).map(({ value }) => value)).toEqual(['dee 1', 'dee 2']);
+});
+
+test('a running worker finds a job that was stored in the old layout after the migration (Q8)', async () => {
+  const startedJobs: string[] = [];
+  void queue.work(({ value }) => void startedJobs.push(value));
+  await clock.sleep(SECOND);
+  await addOldJob('dee 1', 'dee');
+  await clock.sleep(2 * SECOND);
+  expect(startedJobs).toContain('dee 1');
+});
+
+test('a group whose long name is hashed today keeps its limit and its order (Q5, Q6)', async () => {
+  await queue.cancelAll();
+  const [key, turn] = ['k'.repeat(600), `${formatTime(1)}-a`];
+  await store.put(`queues/mail/turns/${key}`, turn);
+  const dueAt = `${formatTime(clock.wallMs() + skewMs + 5 * SECOND)}_a`;
+  await store.put(`queues/mail/next/${dueAt}`, JSON.stringify({ id: '1', key, turn, value: '1' }));
+  await addOldJob('2', key);
+  await clock.sleep(10);
+  await queue.add('3', { key });
+  const startedJobs: string[] = [];
+  void queue.work(({ value }) => void startedJobs.push(value), { concurrency: 4 });
+  await clock.sleep(10 * SECOND);
+  expect([startedJobs, await listKeysUnder('turns/')]).toEqual([['1', '2', '3'], []]);
+});
+
+test('an aborted migration stops, and an add waits for the rest beyond its default timeout', async () => {
+  for (let number = 0; number < 3_000; number++) await addOldJob(`dee ${number}`, 'dee');
+  const slowStore = embeddedStore(server.connect(), { clock });
+  const txn = slowStore.txn.bind(slowStore);
+  slowStore.txn = (...input) => clock.sleep(SECOND).then(() => txn(...input));
+  const slowQueue = withRecipes(slowStore, clock).queue('mail');
+  const controller = new AbortController();
+  void clock.sleep(12 * SECOND).then(() => controller.abort());
+  await expect(slowQueue.status({ signal: controller.signal })).rejects.toMatchObject({ code: 'Aborted' });
+  await clock.sleep(HOUR / 2);
+  expect((await listKeysUnder('lines/dee/')).length).toBeGreaterThan(2_000);
+  await slowQueue.add('last', { key: 'dee' });
+  expect([await listKeysUnder('lines/'), (await queue.status()).waiting]).toEqual([[], 3_014]);
 });
 
 test("a completed job's group slot is freed if the worker died before releasing the slot", async () => {
@@ -150,20 +192,7 @@ test("a completed job's group slot is freed if the worker died before releasing 
   expect(startedJobs.filter((value) => /ann|running|bob/.test(value))).toEqual(['ann 2', 'ann 3']);
 });
 
-test('a job added during a legacy worker’s restart keeps its position in its group (Q5)', async () => {
-  await queue.cancel('cy 2');
-  await queue.add('cy 3', { key: 'cy' });
-  await store.put('queues/mail/workers/5ea0', '');
-  await queue.add('cy 4', { key: 'cy' });
-  await store.transact((transaction) => queue.add('cy 5', { key: 'cy', transaction }));
-  expect(await listKeysUnder('lines/cy/')).toEqual([]);
-  const startedJobs: string[] = [];
-  void queue.work(({ value }) => void startedJobs.push(value));
-  await clock.sleep(5 * SECOND);
-  expect(startedJobs.filter((value) => value.startsWith('cy'))).toEqual(['cy 1', 'cy 3', 'cy 4', 'cy 5']);
-});
-
-test('a legacy job whose backoff is cut short stays first in its group (Q5)', async () => {
+test('an old job whose backoff is cut short stays first in its group (Q5)', async () => {
   expect(await queue.reschedule('retried', { after: 0 })).toBe(true);
   const startedJobs: string[] = [];
   void queue.work(({ value }) => void startedJobs.push(value));

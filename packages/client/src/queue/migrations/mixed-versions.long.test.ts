@@ -1,0 +1,114 @@
+/** Runs the latest release's producers and workers beside today's, in virtual time. Needs the git history. */
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { buildRelease, isInHistory, LATEST_RELEASE } from '@polder/test-support/releases';
+import { seedCount } from '@polder/test-support/seeds';
+import { expect, onTestFinished, test } from 'vitest';
+import { withRecipes } from '../../connect/with-recipes.ts';
+import type { Job } from '../../store/types.ts';
+import { VirtualClock } from '../../testing/virtual-clock.ts';
+import { VirtualServer } from '../../testing/virtual-server.ts';
+import { embeddedStore } from '../../transport/in-process/in-process.ts';
+
+const LIMITS = { ann: 1, bob: 1, cy: 2, dee: 3 };
+const GROUPS = Object.keys(LIMITS);
+const current = { withRecipes, embeddedStore };
+
+async function loadRelease(): Promise<typeof current> {
+  const dist = join(buildRelease(LATEST_RELEASE), 'packages/client/dist');
+  const load = (path: string) => import(pathToFileURL(join(dist, path)).href);
+  return { ...(await load('connect/with-recipes.js')), ...(await load('transport/in-process/in-process.js')) };
+}
+
+const seeds = Array.from({ length: seedCount({ sample: 60, full: 2_000 }) }, (_, index) => index + 1);
+
+test.runIf(isInHistory(LATEST_RELEASE)).each(seeds)(
+  'both versions drain a queue of three layouts, in order and within the limits (Q1, Q5, Q6, Q12; seed %i)',
+  async (seed) => {
+    const released = await loadRelease();
+    const clock = new VirtualClock(seed);
+    onTestFinished(() => clock.stop());
+    const server = new VirtualServer(clock);
+    const below = (bound: number) => Math.floor(clock.random() * bound);
+    const connect = (version: typeof current) => {
+      const member = server.connect();
+      member.maxLatencyMs = 1 + below(60);
+      return version.withRecipes(version.embeddedStore(member, { clock }), clock);
+    };
+    const admin = connect(current);
+    const producers = [connect(released), connect(current)];
+
+    const added: { id: string; key: string | undefined }[] = [];
+    const add = async (producer: number, key = GROUPS[below(GROUPS.length + 1)]) => {
+      const id = String(added.length);
+      added.push({ id, key });
+      await producers[producer].queue('q').add(id, { id, key, concurrency: LIMITS[key] });
+      await clock.sleep(2);
+    };
+    const finished: string[] = [];
+    const firstStarts: string[] = [];
+    // A job holds its slot from its first start to its end, also while it waits for a retry.
+    const holders = new Map(GROUPS.map((key) => [key, new Set<string>()]));
+    const excesses: string[] = [];
+    const handler = async ({ id, key, attempt }: Job<unknown>) => {
+      if (attempt === 1) firstStarts.push(id);
+      const held = holders.get(key)?.add(id);
+      if (held?.size > LIMITS[key]) excesses.push([...held].join());
+      await clock.sleep(below(400));
+      if (attempt < 3 && below(4) === 0) throw new Error('Try again.');
+      held?.delete(id);
+      finished.push(id);
+    };
+    const startWorker = (version: typeof current) => {
+      const controller = new AbortController();
+      const options = { concurrency: 1 + below(4), retry: () => below(1_500), signal: controller.signal };
+      const running = connect(version).queue('q').work(handler, options);
+      return () => {
+        controller.abort();
+        return running;
+      };
+    };
+
+    for (let count = below(20); count > 0; count--) {
+      await admin.put(`queues/q/jobs/${added.length}/value`, '0');
+      added.push({ id: String(added.length), key: undefined });
+    }
+    // That release uses the second layout while a worker of that layout is registered.
+    await admin.put('queues/q/workers/5ea0', '');
+    for (let count = 10 + below(50); count > 0; count--) await add(0);
+    await admin.delete('queues/q/workers/5ea0');
+
+    const oldWorkers = Array.from({ length: 1 + below(2) }, () => startWorker(released));
+    const traffic = (async () => {
+      for (let count = 0; count < 40; count++) await clock.sleep(below(200)).then(() => add(below(4) === 0 ? 1 : 0));
+    })();
+    const newWorkers: typeof oldWorkers = [];
+    for (const stopOldWorker of oldWorkers) {
+      await clock.sleep(below(2_000));
+      // This migration ends halfway, like that of a process that crashes.
+      const crash = new AbortController();
+      void clock.sleep(below(400)).then(() => crash.abort());
+      await admin
+        .queue('q')
+        .status({ signal: crash.signal })
+        .catch(() => undefined);
+      const overlaps = below(2) === 0;
+      if (overlaps) newWorkers.push(startWorker(current));
+      await clock.sleep(below(2_000));
+      await stopOldWorker();
+      if (!overlaps) newWorkers.push(startWorker(current));
+    }
+    await traffic;
+    await clock.sleep(120_000);
+    await Promise.all(newWorkers.map((stop) => stop()));
+
+    expect(excesses).toEqual([]);
+    expect(finished.toSorted()).toEqual(added.map(({ id }) => id).toSorted());
+    for (const group of ['ann', 'bob']) {
+      const ids = added.filter(({ key }) => key === group).map(({ id }) => id);
+      expect(firstStarts.filter((id) => ids.includes(id))).toEqual(ids);
+    }
+    const { entries } = await admin.range({ prefix: 'queues/' });
+    expect(entries.filter(({ lease }) => !lease).map(({ key }) => key)).toEqual([]);
+  },
+);
