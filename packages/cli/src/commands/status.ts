@@ -47,10 +47,7 @@ export interface StatusRow {
   readonly isDiskStalled: boolean;
   /** Whether the end of the member's log was damaged, and it has not caught up with a leader since. */
   readonly isLogSuspect: boolean;
-  /**
-   * The state-machine version that the cluster has agreed on. Null if the member is unreachable, or if it runs Polder's
-   * first release, which does not report the version.
-   */
+  /** The state-machine version that the cluster has agreed on. Null if the member is unreachable. */
   readonly rulesVersion: number | null;
 }
 

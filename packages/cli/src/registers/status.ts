@@ -71,7 +71,6 @@ export function listProblems({ name, status }: RegistersRow): string[] {
   ];
 }
 
-/** Members of 0.4.0 do not report their clock. */
 function isWrong(clock: RegistersStatus['clock']): boolean {
   return clock === 'ahead' || clock === 'behind';
 }

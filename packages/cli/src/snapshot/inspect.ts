@@ -40,7 +40,7 @@ export async function inspectSnapshot(file: string): Promise<SnapshotSummary> {
 /** Says which registers a backup has, and warns of any that it may lack. */
 export function describeRegisters(registers: RegistersSummary | null): string {
   if (registers === null)
-    return 'Warning: the backup has no registers. Its member had no working registers, or some member ran 0.3.0 or older.';
+    return 'Warning: the backup has no registers. Its member had no working registers, or a release wrote it that did not back them up.';
   const { keys, missingMembers, hasMajority } = registers;
   const content = `The backup has ${pluralize(keys, 'register')}.`;
   if (!hasMajority)

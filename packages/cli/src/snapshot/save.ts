@@ -32,10 +32,10 @@ export async function saveSnapshot(
   { member, allowStale = false }: SaveOptions,
   terminal: Terminal,
 ): Promise<void> {
-  const { name, url, isLeaderless = false } = await chooseSource(cluster, member);
+  const { name, url } = await chooseSource(cluster, member);
   try {
     await withTemporaryFile(file, async (tempPath) => {
-      const { sha256, mayBeStale = isLeaderless } = await download(url, tempPath);
+      const { sha256, mayBeStale } = await download(url, tempPath);
       const { revision, keys, fileBytes, registers } = await inspectSnapshot(tempPath);
       await rename(tempPath, file);
       await syncDirectory(dirname(file));
@@ -59,7 +59,6 @@ export async function saveSnapshot(
 interface Source {
   readonly name: string;
   readonly url: string;
-  readonly isLeaderless?: boolean;
 }
 
 async function chooseSource(cluster: LocatedCluster, name: string | undefined): Promise<Source> {
@@ -92,14 +91,13 @@ async function findLeader(cluster: LocatedCluster): Promise<Source> {
     await sleep(POLL_MS);
     timeoutMs = deadlineMs - performance.now();
   }
-  if (newest !== undefined) return { ...newest.member, isLeaderless: true };
+  if (newest !== undefined) return newest.member;
   throw new CommandError(ExitCode.noCluster, 'No member answers, so no backup was made. Run "polder status".');
 }
 
 interface Download {
   readonly sha256: string;
-  /** Members up to 0.6.0 do not tell. */
-  readonly mayBeStale: boolean | undefined;
+  readonly mayBeStale: boolean;
 }
 
 /** Downloads the snapshot with an idle timeout. */
@@ -155,5 +153,5 @@ async function streamToFile(
     await handle.close();
   }
   const linearizable = response.headers.get('polder-linearizable');
-  return { sha256: hash.digest('hex'), mayBeStale: linearizable === null ? undefined : linearizable === 'false' };
+  return { sha256: hash.digest('hex'), mayBeStale: linearizable !== 'true' };
 }

@@ -96,7 +96,7 @@ export class PermitReserver {
   /** Returns the number of permits in use, and has their keys deleted once their lifetime is over. */
   #observeUsage(entries: readonly Entry[]): number {
     const permits = entries.filter(({ key }) => isDirectChild(this.#parentKey, key));
-    // The keys of releases up to 0.4.0 name no lifetime, and their validity was constant.
+    // An old key in a restored store names no lifetime.
     const parseLifetimeMs = (key: string): number =>
       Number(/\+(\d+)$/.exec(key)?.[1] ?? this.#perMs + this.#minValidityMs);
     observePermits(this.#context, this.#prefix, new Map(permits.map(({ key }) => [key, parseLifetimeMs(key)])));
@@ -112,7 +112,6 @@ export class PermitReserver {
     const requestedAt = new Moment(this.#context.clock);
     const lifetimeMs = Math.ceil(this.#perMs + validityMs);
     const lease = await grantLease(this.#context, { ttlMs: lifetimeMs, keepAlive: false, signal });
-    // The key must not end in `@TIME`: release 0.4.0 would delete it by its own wall clock.
     const key = `${this.#prefix}${lease.id.toString(16)}+${lifetimeMs}`;
     const putPermits = put(key, String(count), { lease });
     let isAllowed = false;

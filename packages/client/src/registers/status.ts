@@ -19,7 +19,6 @@ export async function fetchStatus(call: RegisterCall): Promise<RegisterMemberSta
     stalenessMs: status.stalenessMs === undefined ? null : Number(status.stalenessMs),
     peers: status.peers.map(({ name, id, away }) => ({ name, id: Number(id), away })),
     isInMinority: status.isInMinority,
-    // Members of 0.4.0 do not report it.
-    clock: (status.clock || 'trusted') as RegisterMemberStatus['clock'],
+    clock: status.clock as RegisterMemberStatus['clock'],
   };
 }

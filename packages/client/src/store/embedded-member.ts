@@ -84,8 +84,8 @@ export interface EmbeddedMember {
   ): AsyncIterable<MemberEvent>;
   /** Renews a lease. Resolves with its TTL in seconds, or 0 if there is no such lease. */
   keepAlive(lease: bigint, options: CallOptions): Promise<number>;
-  /** Calls a method of the registers' gRPC service. Members of releases up to 0.3.0 lack it. */
-  callRegisters?(
+  /** Calls a method of the registers' gRPC service. */
+  callRegisters(
     method: string,
     message: Uint8Array,
     signal: AbortSignal,

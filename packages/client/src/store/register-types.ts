@@ -22,7 +22,7 @@ export interface RegisterWriteOptions extends RegisterReadOptions {
 export interface RegisterEntry extends Pick<Entry, 'key' | 'bytes' | 'text' | 'json'> {
   /** Identifies the write that stored the value. */
   readonly tag: string;
-  /** The time that was left at the read, or null if the value never expires. Members of 0.4.0 do not report it. */
+  /** The time that was left at the read, or null if the value never expires. */
   readonly ttlMs: number | null;
 }
 

@@ -35,7 +35,6 @@ export const UNKNOWN_CLUSTER_ID = TENTATIVE;
 const AWAITING_JOIN = 2 * ID_RANGE;
 /**
  * The log maps member IDs to data directory ids. The cluster id is stored in that map, under the unused member ID 0.
- * Earlier releases read that record and ignore it.
  */
 const CLUSTER_RECORD = 0;
 
@@ -70,7 +69,7 @@ export interface ClusterIdentityOptions {
 export class ClusterIdentity extends SerializableState {
   readonly #context: ReplicaContext<NotAMemberMessage>;
   readonly #options: ClusterIdentityOptions;
-  /** The cluster id. 0 if there is none yet, or if the leader runs an earlier release and did not send it. */
+  /** The cluster id. 0 if there is none yet. */
   #clusterId = 0;
   /** The cluster id in the log, with its flags. */
   #persistedId = 0;
@@ -175,7 +174,7 @@ export class ClusterIdentity extends SerializableState {
 
   /**
    * Whether to accept a message. `isFromLeader` marks leader-only messages, which could truncate this member's log.
-   * `senderCluster` is undefined if the sender runs an earlier release. In that case, leader-only messages are
+   * `senderCluster` is undefined if the host carries no ids, as in the model checker. In that case, leader-only messages are
    * accepted only from configured members.
    */
   acceptsMessage(from: number, senderCluster: number | undefined, isFromLeader: boolean): boolean {
@@ -193,7 +192,7 @@ export class ClusterIdentity extends SerializableState {
 
   /** Replies to a process that belongs to another cluster or has not yet been added to this cluster. */
   reject(from: number, directory: number, senderCluster: number | undefined): void {
-    // During bootstrap the membership is not final. Earlier releases would not understand the reply.
+    // During bootstrap the membership is not final.
     if (!this.#isFinal() || senderCluster === undefined) return;
     if (areDifferentClusters(senderCluster, this.#clusterId)) this.#warnOnce(from);
     const configuration = this.#options.configuration();

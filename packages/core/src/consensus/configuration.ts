@@ -23,8 +23,7 @@ const NO_CONTEXT = new Uint8Array(0);
 /**
  * The placeholder data directory ID of a member that was added before its process started. Real directory IDs are
  * lower. The first process to claim the member ID permanently binds that ID to the process's data directory. Until
- * then, messages from the member are ignored. Peers that run Polder's first release do not know this placeholder, and
- * simply see the member as unresponsive.
+ * then, messages from the member are ignored.
  */
 export const RESERVED_FOR_VOTER = 2 ** 48;
 /** Like `RESERVED_FOR_VOTER`, but for a member that will remain a learner. */

@@ -6,7 +6,7 @@ type MessageOf<T extends SharedMessage['type']> = Extract<SharedMessage, { type:
 
 /**
  * The batch number with which a follower asks for the leader's last index instead of its commit index (suspect-log.ts).
- * Batches of reads count from 1, so its reply covers no read. Releases up to 0.3.0 reply with the commit index.
+ * Batches of reads count from 1, so its reply covers no read.
  */
 export const LOG_END_BATCH = 0;
 

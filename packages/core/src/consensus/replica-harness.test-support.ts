@@ -91,7 +91,6 @@ export abstract class ReplicaHarness<Message extends Typed> {
     return this.effects.slice(previousEffectCount);
   }
 
-  /** Omit `senderClusterId` to imitate an earlier release, which sends none. */
   receive(from: number, message: Message, senderClusterId?: number): Effect<Message>[] {
     return this.step({ type: 'receive', from, directory: directoryIdOf(from), cluster: senderClusterId, message });
   }

@@ -10,51 +10,42 @@ import { ByteReader, ByteWriter, encodeShortLived, encodeToBytes } from '../base
 import { crc32c } from '../base/crc32c.ts';
 import type { Codec } from '../consensus/replica.ts';
 
-interface EncodedFrame {
-  readonly cluster: number | undefined;
-  readonly frame: Uint8Array;
-}
-
 /** Encodes messages. A message to several peers is encoded only once. */
 export class FrameWriter<Message> {
   readonly #codec: Codec<Message>;
   readonly #directoryId: number;
   readonly #writer = new ByteWriter();
-  #lastMessage: { readonly message: Message; readonly encoded: EncodedFrame[] } | null = null;
+  #lastMessage: { readonly message: Message; readonly cluster: number; readonly frame: Uint8Array } | null = null;
 
   constructor(codec: Codec<Message>, directoryId: number) {
     this.#codec = codec;
     this.#directoryId = directoryId;
   }
 
-  /** Encodes a message as a frame. Pass undefined as `cluster` for peers that cannot parse a cluster ID. */
-  encode(message: Message, cluster: number | undefined): Uint8Array {
-    if (this.#lastMessage?.message !== message) this.#lastMessage = { message, encoded: [] };
-    const cached = this.#lastMessage.encoded.find((encoded) => encoded.cluster === cluster);
-    if (cached !== undefined) return cached.frame;
+  encode(message: Message, cluster: number): Uint8Array {
+    if (this.#lastMessage?.message === message && this.#lastMessage.cluster === cluster) return this.#lastMessage.frame;
     this.#writer.clear();
     this.#writer.varint(this.#directoryId);
     this.#codec.encode(this.#writer, message);
-    if (cluster !== undefined) this.#writer.varint(cluster);
+    this.#writer.varint(cluster);
     const frame = this.#writer.finish();
-    this.#lastMessage.encoded.push({ cluster, frame });
+    this.#lastMessage = { message, cluster, frame };
     return frame;
   }
 }
 
 /**
  * Decodes a frame without copying: the message shares the frame's memory. `directory` and `cluster` are the sender's
- * data directory ID and cluster ID. `cluster` is undefined if an earlier release sent the frame. Throws
- * `MalformedBytes`.
+ * data directory ID and cluster ID. Throws `MalformedBytes`.
  */
 export function decodeFrame<Message>(
   codec: Codec<Message>,
   frame: Uint8Array,
-): { directory: number; message: Message; cluster: number | undefined } {
+): { directory: number; message: Message; cluster: number } {
   const reader = new ByteReader(frame, 'shared');
   const directory = reader.varint();
   const message = codec.decode(reader);
-  const cluster = reader.remaining === 0 ? undefined : reader.varint();
+  const cluster = reader.varint();
   reader.end();
   return { directory, message, cluster };
 }

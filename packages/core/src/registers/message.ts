@@ -35,12 +35,6 @@ export interface TimeRange {
   readonly to: HybridTime | null;
 }
 
-/** The count and checksum of the versions in a range. Checksum collisions are rare. */
-export interface RangeChecksum extends TimeRange {
-  readonly count: number;
-  readonly sum: number;
-}
-
 /**
  * The last membership epoch in which the sender counted towards quorums: the current epoch (`now`), the previous one
  * (`before`), an older one (`earlier`), or none (`never`). Older releases send a boolean here, so
@@ -140,8 +134,6 @@ export type RegisterMessage =
       /** The sender's wall-clock time. */
       readonly wallMs: number;
     }
-  /** The audit of releases up to 0.3.0. It only tells this release that the sender does not understand `sums`. */
-  | { readonly type: 'audit'; readonly collected: Tag | null; readonly ranges: readonly RangeChecksum[] }
   /** The checksum of each stripe that has keys. The receiver sends its versions of the stripes that differ. */
   | {
       readonly type: 'sums';
@@ -152,7 +144,7 @@ export type RegisterMessage =
       /** Whether the sender uses rules version 5. */
       readonly isUpgraded: boolean;
     }
-  /** Versions that the receiver may lack. `collected` is as in `delta`. Only older releases use `range` and `wants`. */
+  /** Versions that the receiver may lack. `collected` is as in `delta`. `range` and `wants` are unused. */
   | {
       readonly type: 'repair';
       readonly range: TimeRange;
@@ -175,6 +167,7 @@ export const REGISTER_MESSAGE_TYPES = [
   'weak',
   'pull',
   'delta',
+  // No longer sent. It keeps the numbers of the following types.
   'audit',
   'repair',
   'list',
@@ -182,7 +175,7 @@ export const REGISTER_MESSAGE_TYPES = [
   'prove',
   'deleted',
   'sums',
-] as const satisfies readonly RegisterMessage['type'][];
+] as const;
 
 const PARTICIPATION = oneOf(PARTICIPATIONS);
 const BINDINGS = list(varint, MAX_LIST_LENGTH);
@@ -219,10 +212,6 @@ const MESSAGES = messages<RegisterMessage>(REGISTER_MESSAGE_TYPES, {
     joined: PARTICIPATION,
     askedMs: varint,
     wallMs: varint,
-  },
-  audit: {
-    collected: MAYBE_TAG,
-    ranges: list(record<RangeChecksum>({ ...RANGE, count: varint, sum: u32 }), MAX_LIST_LENGTH),
   },
   repair: { range: record<TimeRange>(RANGE), collected: MAYBE_TAG, wants: bool, versions: VERSIONS },
   deleted: { key: string, tag: TAG },

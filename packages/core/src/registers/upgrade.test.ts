@@ -39,16 +39,6 @@ describe('rules version 5 (REG27)', () => {
     const read = (token: Uint8Array) => cluster.runAndGetOutcome(cluster.read(1, 'k', 'causal', { token }));
     expect([read(earlier), read(foreign)]).toEqual(['v', 'NotApplied: ForeignToken']);
   });
-
-  it('is not needed to exchange weak values with a peer that sends no checksums', () => {
-    const cluster = new RegistersCluster(2, { rulesVersion: 4, limits: { pageKeys: 1 } });
-    cluster.shouldDrop = (_, __, { type }) => type === 'sums' || type === 'weak';
-    for (const id of [1, 2]) for (const key of 'abc') cluster.write(id, `${key}${id}`, 'v', 'weak');
-    const message = { type: 'audit', collected: null, ranges: [] } as const;
-    cluster.step(1, { type: 'receive', from: 2, epoch: 0, directory: 201, addressee: 101, message });
-    cluster.run(3 * SECOND);
-    expect([1, 2].map((id) => cluster.replica(id).status().records)).toEqual([6, 6]);
-  });
 });
 
 describe('a change of buckets (REG28)', () => {

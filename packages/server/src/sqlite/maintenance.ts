@@ -113,15 +113,9 @@ export class Maintenance {
     const { host } = member;
     if (!member.isLeader || !host.catchUp.isDone) return;
     if (host.machine.rules.agreed < PAGES_VERSION) {
-      // The cluster is still on an old state machine version. The driver upgrades it only once every member is known to
-      // support the new version, but some members of a new cluster may not have started yet. So if there is no legacy
-      // database, upgrade as soon as all reachable members support the new version.
-      if (
-        machine.legacy !== null ||
-        !host.links.reachable().every((id) => (host.admission.supportOf(id) ?? -1) >= PAGES_VERSION)
-      )
-        return;
-      host.requests.submit(encodeVersionUpgrade(PAGES_VERSION));
+      // The driver raises the version only once all members have met. A new cluster has nothing to convert, and need
+      // not wait for that.
+      if (machine.legacy === null) host.requests.submit(encodeVersionUpgrade(PAGES_VERSION));
     } else if (machine.unconvertedDatabase?.hasDiverged === true) await host.requests.transferLeadership();
     else if (machine.unconvertedDatabase !== null) {
       await Rewriter.withRewriter(member, this.#writeRouter.lock, { timeoutMs: LONG_TIMEOUT_MS }, (rewriter) =>

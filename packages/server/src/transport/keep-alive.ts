@@ -6,7 +6,6 @@ import { wrapFrame } from '@polder/core';
 import { CHANNELS } from '../base/channels.ts';
 import type { Connection } from './connection.ts';
 
-/** Older versions ignore this frame, because they do not know its channel. */
 export const KEEP_ALIVE_FRAME = wrapFrame(CHANNELS.keepAlive, new Uint8Array(0));
 export const KEEP_ALIVE_INTERVAL_MS = 1_000;
 /** A peer counts as dead after this many intervals of silence. etcd also waits 5 s. */

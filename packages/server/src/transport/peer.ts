@@ -34,7 +34,7 @@ export interface ConnectionHandlers {
 export interface PacingOptions {
   readonly electionTimeoutMs: number;
   /** Must return false for a peer whose release sends no receipts. */
-  readonly isPaced: (peer: number, channel: number) => boolean;
+  readonly isPaced: (channel: number) => boolean;
 }
 
 export interface PeerOptions {
@@ -266,7 +266,7 @@ export class Peer {
 
   #findPacer(connection: Connection, channel: number): Pacer | null {
     const { pacing, maxQueueBytes } = this.#options;
-    if (pacing?.isPaced(this.id, channel) !== true) return null;
+    if (pacing?.isPaced(channel) !== true) return null;
     connection.pacer ??= new Pacer({
       electionTimeoutMs: pacing.electionTimeoutMs,
       roundTripMs: connection.openingMs / 2,

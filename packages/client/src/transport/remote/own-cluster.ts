@@ -9,8 +9,8 @@ interface ClusterIds {
   /** The id in etcd's responses. Polder derives it from the cluster's name. */
   readonly clusterId?: bigint | undefined;
   /**
-   * The random id that a Polder cluster gets when it is created or restored. It is unknown with etcd, with PBFT, with
-   * members before 0.8.0, and until the first commit.
+   * The random id that a Polder cluster gets when it is created or restored. It is unknown with etcd, with PBFT, and
+   * until the first commit.
    */
   readonly instanceId?: string | undefined;
 }

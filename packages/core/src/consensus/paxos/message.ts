@@ -25,14 +25,13 @@ export type PeerMessage =
       readonly fromIndex: number;
       /**
        * Nonzero during a leadership transfer: members then respond even if they have a live leader. With leader
-       * leases enabled, the value is the outgoing leader's ballot. Otherwise it is 1, because older releases decode
-       * this field as a boolean.
+       * leases enabled, the value is the outgoing leader's ballot. Otherwise it is 1.
        */
       readonly handover: number;
     }
   /** Phase 1b: the sender will accept nothing below `ballot`. It lists what it has accepted from `fromIndex` on. */
   | ({ readonly type: 'promise' } & PromisePage)
-  /** A promise from a member whose log is suspect (../suspect-log.ts). Releases up to 0.3.0 ignore it. */
+  /** A promise from a member whose log is suspect (../suspect-log.ts). */
   | ({ readonly type: 'suspectPromise' } & PromisePage)
   /** Phase 2a for consecutive entries. Without entries it is a heartbeat. */
   | {

@@ -22,7 +22,7 @@ export type RaftMessage =
       readonly lastLogTerm: number;
     }
   | { readonly type: 'voteReply'; readonly term: number; readonly preVote: boolean; readonly granted: boolean }
-  /** A vote from a member whose log is suspect (../suspect-log.ts). Releases up to 0.3.0 ignore it. */
+  /** A vote from a member whose log is suspect (../suspect-log.ts). */
   | { readonly type: 'suspectVoteReply'; readonly term: number; readonly preVote: boolean; readonly granted: boolean }
   | {
       readonly type: 'append';

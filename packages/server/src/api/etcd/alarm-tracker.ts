@@ -1,6 +1,6 @@
 /**
  * Tracks the etcd alarms of all members. Members exchange alarms directly, not through the log. Alarms are therefore
- * visible even in a minority partition, and members on older releases are not affected.
+ * visible even in a minority partition.
  * A member reports NOSPACE while it lacks disk space, and CORRUPT while its own store is damaged. These local alarms do
  * not block other members. By contrast, an alarm raised by a client or by a hash mismatch blocks all writes in the
  * cluster until it is disarmed.
@@ -25,7 +25,7 @@ const REPORT_TTL_MS = 5_000;
 
 interface AlarmReport {
   readonly noSpace: AlarmSet;
-  /** The CORRUPT alarms, or null if the sender runs an older release. */
+  /** The CORRUPT alarms, or null if an old file has none. */
   readonly corrupt: AlarmSet | null;
   /** Whether the sender is out of disk space. */
   readonly lacksRoom: boolean;
@@ -171,7 +171,6 @@ export class AlarmTracker implements Alarms {
     for (const id of this.#host.links.reachable()) this.#sendReport(id);
   }
 
-  /** Sends this member's alarm report. The NOSPACE fields are at the top level of the JSON, for older releases. */
   #sendReport(to: number): void {
     const conditions = { lacksRoom: this.#localConditions.lacksRoom(), isDamaged: this.#localConditions.isDamaged() };
     const report = {

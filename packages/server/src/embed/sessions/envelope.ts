@@ -50,7 +50,7 @@ export function encodeEnvelope(envelope: Envelope): Uint8Array {
       break;
     case 'end':
       writer.varint(envelope.session);
-      // `settled` is an optional trailing field. Members that run Polder's first release ignore it.
+      // `settled` is an optional trailing field.
       if (envelope.settled !== undefined) writer.varint(envelope.settled);
       break;
   }

@@ -17,17 +17,18 @@ let reachableIds: number[];
 let disconnectedPeers: number[];
 let connectedPeers: number[];
 let ownClusterId: number;
+let probedGreeting: Uint8Array;
 let warnings: string[];
 let admission: Admission;
 let transport: ReturnType<Admission['wrapTransport']>;
 
-const hello = (joins = false): Hello => ({
+const hello = (): Hello => ({
   cluster: 'c',
   member: 2,
   directory: 200,
   to: 1,
   about: PEER_CONTEXT,
-  joins,
+  joins: false,
 });
 const createGreeting = (state: StateKind, supportedVersion: number, clusterId = 0): Uint8Array =>
   new Admission({
@@ -75,7 +76,7 @@ function createAdmission(options: ConstructorParameters<typeof Admission>[0]): v
     reachable: () => reachableIds,
     setPeers: () => {},
     close: async () => {},
-    probe: async () => ({ ...hello(), to: ANY_MEMBER }),
+    probe: async () => ({ ...hello(), to: ANY_MEMBER, greeting: probedGreeting }),
     disconnect: (peer) => disconnectedPeers.push(peer),
     bytesReadFromLive: (peer) => (connectedPeers.includes(peer) ? bytesRead : null),
   });
@@ -85,14 +86,13 @@ describe('the admission of a peer', () => {
   it('drops frames in both directions until the peer has sent its greeting', () => {
     expect(admission.checkHandshake(hello(), null)).toBeNull();
     expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[false, false], null]);
-    expect(channelsTo(2)).toEqual([CHANNELS.greetings, CHANNELS.relay]);
+    expect(channelsTo(2)).toEqual([CHANNELS.greetings]);
     expect(admission.filterFrame(2, CHANNELS.greetings, createGreeting('store', 1))).toBe(false);
     expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 1]);
   });
 
-  it('recognizes a version 0 peer by its relay response, and admits it until the cluster upgrades', () => {
-    admission.checkHandshake(hello(), null);
-    admission.filterFrame(2, CHANNELS.relay, utf8('{"answers":0,"error":{}}'));
+  it('admits a peer with older rules until the cluster upgrades', () => {
+    admission.checkHandshake(hello(), createGreeting('store', 0));
     expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 0]);
     rules.adopt(1);
     expect(exchangeFrames()).toEqual([false, false]);
@@ -109,16 +109,16 @@ describe('the admission of a peer', () => {
     admission.checkHandshake(hello(), null);
     expect(exchangeFrames()).toEqual([false, false]);
     nowMs += 1_000;
-    expect([admission.filterFrame(2, CHANNELS.replica, FRAME), channelsTo(2).includes(CHANNELS.relay)]).toEqual([
+    expect([admission.filterFrame(2, CHANNELS.replica, FRAME), channelsTo(2).includes(CHANNELS.greetings)]).toEqual([
       false,
       true,
     ]);
   });
 
-  it('rejects a peer that predates the first release and ignores all probes, and checks it again later', () => {
+  it('rejects a peer that never sends a greeting, and checks it again later', () => {
     admission.checkHandshake(hello(), null);
     for (let round = 0; round < 45; round++, nowMs += 250) expect(exchangeFrames()).toEqual([false, false]);
-    expect(warnings[0]).toContain('Run the same version of Polder on every member');
+    expect(warnings[0]).toContain('too old to work beside this one');
     expect(admission.checkHandshake(hello(), null)).toMatchObject({ code: 'VersionMismatch' });
     nowMs += 10_000;
     expect(admission.checkHandshake(hello(), null)).toBeNull();
@@ -131,17 +131,14 @@ describe('the admission of a peer', () => {
     expect(admission.checkHandshake(hello(), null)?.message).toContain('replicates a state machine (startReplicated)');
   });
 
-  it('admits a joining version 0 member, even though it cannot respond to probes yet', () => {
-    admission.checkHandshake(hello(true), null);
-    expect(exchangeFrames()).toEqual([true, true]);
+  it('rejects a joining member whose version is too old, or that answers without a greeting', async () => {
+    const probe = () => transport.probe({ host: 'm2', port: 1 }, 1);
+    probedGreeting = createGreeting('store', 0);
+    await expect(probe()).resolves.toMatchObject({ member: 2 });
     rules.adopt(1);
-    expect(exchangeFrames()).toEqual([false, false]);
-  });
-
-  it('rejects a joining member whose version is too old', async () => {
-    await expect(transport.probe({ host: 'm2', port: 1 }, 1)).resolves.toMatchObject({ member: 2 });
-    rules.adopt(1);
-    await expect(transport.probe({ host: 'm2', port: 1 }, 1)).rejects.toMatchObject({ code: 'VersionMismatch' });
+    await expect(probe()).rejects.toMatchObject({ code: 'VersionMismatch' });
+    probedGreeting = new Uint8Array(0);
+    await expect(probe()).rejects.toMatchObject({ code: 'VersionMismatch' });
   });
 
   it('rejects a peer from another cluster with the same name, even if detected after the handshake', () => {
@@ -201,10 +198,13 @@ describe('the admission of a peer', () => {
   });
 });
 
-it('ignores a truncated greeting, and accepts the next', () => {
+it('rejects a greeting that lacks any field but the newest, and accepts the next', () => {
+  const greeting = createGreeting('store', 1);
+  for (let length = 0; length < greeting.length - 1; length++)
+    expect(admission.checkHandshake(hello(), greeting.subarray(0, length))).toMatchObject({ code: 'VersionMismatch' });
   admission.checkHandshake(hello(), null);
-  admission.filterFrame(2, CHANNELS.greetings, createGreeting('store', 1).subarray(0, 1));
-  expect(exchangeFrames()).toEqual([false, false]);
-  admission.filterFrame(2, CHANNELS.greetings, createGreeting('store', 1));
-  expect(exchangeFrames()).toEqual([true, true]);
+  admission.filterFrame(2, CHANNELS.greetings, greeting.subarray(0, -2));
+  expect([exchangeFrames(), disconnectedPeers]).toEqual([[false, false], [2]]);
+  admission.filterFrame(2, CHANNELS.greetings, greeting.subarray(0, -1));
+  expect([exchangeFrames(), admission.readsBuiltInTags(2)]).toEqual([[true, true], false]);
 });

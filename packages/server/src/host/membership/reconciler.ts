@@ -23,12 +23,6 @@ import type { MembershipRequest } from './request.ts';
 const CHECK_INTERVAL_MS = 1_000;
 const STEP_TIMEOUT_MS = 30_000;
 const READDRESS_INTERVAL_MS = 5_000;
-/**
- * Maximum number of times that this member announces its client address to one leader. The limit is needed because a
- * leader on an earlier release may acknowledge the request without applying it. That happens if the leader cannot find
- * the member at its old peer address.
- */
-const MAX_ANNOUNCEMENTS = 3;
 
 export interface MembershipReconcilerOptions {
   readonly clock: Clock;
@@ -52,7 +46,6 @@ export class MembershipReconciler {
   #nextReaddressAtMs = 0;
   /** The leader that was last asked to update this member's client address, or 0 if no request is outstanding. */
   #lastNotifiedLeader = 0;
-  #announcementsLeft = 0;
   /** The last message that was logged for each reserved slot. */
   readonly #lastLoggedBySlot = new Map<number, string>();
 
@@ -94,10 +87,7 @@ export class MembershipReconciler {
     }
     // A single-member cluster needs no update, because there are no peers that would pass the address on to clients.
     if (ownEntry === undefined || clusterMembers.members.length === 1) return;
-    if (this.#lastNotifiedLeader !== leader) this.#announcementsLeft = MAX_ANNOUNCEMENTS;
     this.#lastNotifiedLeader = leader;
-    if (this.#announcementsLeft === 0) return;
-    this.#announcementsLeft--;
     const request = {
       type: 'readdress',
       member,

@@ -12,12 +12,9 @@ import { PBFT_RULES } from '@polder/core/pbft/internal';
 import { NO_BACKUP, UNKNOWN_BACKUP } from '../../storage/restore/backup-id.ts';
 import { FIRST_INDEX } from '../../storage/restore/first-log.ts';
 import type { HostOptions } from '../options.ts';
+import type { Greeting } from './greeting.ts';
 
-/** What a peer's greeting says. Earlier releases omit these fields. */
-interface PeerData {
-  readonly backupId?: number | undefined;
-  readonly clusterId: number | undefined;
-}
+type PeerData = Pick<Greeting, 'backupId' | 'clusterId'>;
 
 interface GuardedHost {
   readonly options: Pick<HostOptions, 'members' | 'self' | 'consensus' | 'join' | 'logger'>;
@@ -78,7 +75,7 @@ export class RestoreGuard {
     const peers = members.flatMap(({ id }) => (id === self.id ? null : this.#host.admission.greetingOf(id)) ?? []);
     if (this.backupId !== NO_BACKUP) return this.#decideAsRestored(peers);
     if (join === true || peers.some(isBootstrapped)) return 'proceed';
-    const restoredCount = peers.filter(({ backupId = NO_BACKUP }) => backupId !== NO_BACKUP).length;
+    const restoredCount = peers.filter(({ backupId }) => backupId !== NO_BACKUP).length;
     return restoredCount === 0 || restoredCount >= this.#minRestoredCount ? 'proceed' : 'wait';
   }
 
@@ -101,7 +98,7 @@ export class RestoreGuard {
     return PBFT_RULES.quorum(members.length, PBFT_RULES.faults(members.length));
   }
 
-  #hasOtherBackup({ backupId = UNKNOWN_BACKUP }: PeerData): boolean {
+  #hasOtherBackup({ backupId }: PeerData): boolean {
     return backupId > UNKNOWN_BACKUP && this.backupId > UNKNOWN_BACKUP && backupId !== this.backupId;
   }
 }

@@ -118,14 +118,12 @@ export class SlowLeaderTransfer {
   #onTrialPong(from: number, id: number): void {
     const { clock, status, send } = this.#options;
     if (this.#running?.trial.id !== id || clock.nowMs() > this.#running.deadlineMs) return;
-    const { trial, leader, reached } = this.#running;
+    const { leader, reached } = this.#running;
     reached.add(from);
     const isMajority = (voters: readonly number[]) =>
       2 * voters.filter((each) => reached.has(each)).length > voters.length;
     if (!votingSets(status().configuration).every(isMajority)) return;
     this.#running = null;
-    // A leader that runs 0.6.0 sends no `wait`.
-    this.#setWait(trial.waitMs);
     send(leader, { type: 'trialPassed', id });
   }
 }

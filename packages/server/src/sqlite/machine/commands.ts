@@ -16,7 +16,7 @@ export interface Outcome {
   readonly id: CallId;
   /** Whether the transaction failed. */
   readonly threw: boolean;
-  /** Read only by the calling process: the index of the run. In 0.3.0, the encoded result or error. */
+  /** Read only by the calling process: the index of the run. Old entries have other bytes. */
   readonly value: Uint8Array;
 }
 

@@ -7,7 +7,7 @@ import { randomInt } from 'node:crypto';
 import { type Clock } from '../../base/clock.ts';
 import { raceDeadline } from '../../base/waiting.ts';
 import type { Shadow } from '../pages/shadow.ts';
-import type { LockFrame } from './frames.ts';
+import type { Frame } from './frames.ts';
 
 /** Bounds of the allowance: how long a member may be silent before its request expires. */
 const MIN_ALLOWANCE_MS = 1_000;
@@ -66,7 +66,7 @@ export class LockGrantor {
  */
 export class WriteLock {
   readonly #clock: Clock;
-  readonly #sendToLeader: (frame: LockFrame) => void;
+  readonly #sendToLeader: (frame: Frame) => void;
   /** The local queue. The first waiter has requested the lock from the leader, or holds it. */
   readonly #waiters: { readonly requestId: number; readonly grant: (lastIndex: number) => void }[] = [];
   /** The work that `catchUpIfIdle` is running under the local mutex, or null. */
@@ -77,7 +77,7 @@ export class WriteLock {
   /** The longest time between two renewals since work under the lock last succeeded. */
   #longestSilenceMs = 0;
 
-  constructor(clock: Clock, sendToLeader: (frame: LockFrame) => void) {
+  constructor(clock: Clock, sendToLeader: (frame: Frame) => void) {
     this.#clock = clock;
     this.#sendToLeader = sendToLeader;
   }
@@ -142,7 +142,7 @@ export class WriteLock {
     this.#renewedAtMs = nowMs;
   }
 
-  onGrant(requestId: number, lastIndex = Infinity): void {
+  onGrant(requestId: number, lastIndex: number): void {
     const [first] = this.#waiters;
     if (first?.requestId === requestId) first.grant(lastIndex);
   }

@@ -135,8 +135,8 @@ export class IntegrityMonitor {
   }
 
   /**
-   * Whether hashes can be compared. The cluster must have agreed on the state machine version `CHECKSUM_RULES`, because
-   * older releases ignore hash requests. Always false under PBFT (the protocol that `signs`): its checkpoints already
+   * Whether hashes can be compared. The store has checksums from the rules version `CHECKSUM_RULES` on.
+   * Always false under PBFT (the protocol that `signs`): its checkpoints already
    * compare digests, and a Byzantine member could fake a mismatch.
    */
   get #mayCompare(): boolean {
