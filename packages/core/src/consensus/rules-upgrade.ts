@@ -27,13 +27,15 @@ export interface RulesPeers {
 export interface RulesUpgradeOptions<Result, Query, Answer> {
   readonly stateMachine: Pick<StateMachine<Result, Query, Answer>, 'rules'>;
   readonly peers: RulesPeers;
+  /** The version that an absent member is known to support. Default: the first. */
+  readonly assumedVersion?: number | undefined;
   /** Another `Timekeeper` (a source of timer-driven commands) to wrap. Its commands are proposed too. */
   readonly timekeeper?: Timekeeper<Result, Query, Answer> | undefined;
 }
 
 /**
  * Lets the leader raise the state machine version (the "rules" version, see rules-version.ts) once all voters and
- * learners are connected and support a newer version. A single-member cluster upgrades immediately.
+ * learners are known to support a newer version. A single-member cluster upgrades immediately.
  */
 export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Query, Answer> {
   readonly #options: RulesUpgradeOptions<Result, Query, Answer>;
@@ -72,7 +74,8 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
   #highestCommonVersion({ leader, configuration }: ReplicaStatus, { first, supported }: Rules): number {
     // Skip member IDs that are only reserved ("unclaimed"). A process's version is checked when it claims such an ID.
     const others = configuration.members.filter((member) => member.id !== leader && !isUnclaimed(member));
-    return Math.min(supported, ...others.map(({ id }) => this.#options.peers.supportOf(id) ?? first));
+    const { peers, assumedVersion = first } = this.#options;
+    return Math.min(supported, ...others.map(({ id }) => peers.supportOf(id) ?? assumedVersion));
   }
 
   onEntry(index: number, term: number): void {

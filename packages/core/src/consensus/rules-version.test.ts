@@ -46,14 +46,14 @@ describe('a rules version upgrade', () => {
     leaves: false,
   });
 
-  function setUpUpgrade(supportedVersions: Record<number, number | null>) {
+  function setUpUpgrade(supportedVersions: Record<number, number | null>, assumedVersion?: number) {
     const rules = new RulesVersion(2);
     const agreedVersions: number[] = [];
     const peers = {
       supportOf: (id: number) => supportedVersions[id] ?? null,
       onAgreed: (version: number) => agreedVersions.push(version),
     };
-    const upgrader = new RulesUpgrade({ stateMachine: { rules }, peers });
+    const upgrader = new RulesUpgrade({ stateMachine: { rules }, peers, assumedVersion });
     const members = [1, ...Object.keys(supportedVersions).map(Number)].map((id) => member(id, id < 4));
     const tick = (nowUs: number, role: 'leader' | 'follower' = 'leader') =>
       upgrader.onTurn(
@@ -71,6 +71,10 @@ describe('a rules version upgrade', () => {
     rules.adopt(2);
     expect(tick(3)).toEqual([]);
     expect(agreedVersions).toEqual([2]);
+  });
+
+  it('counts an absent member with the assumed version, and with no later one', () => {
+    expect(setUpUpgrade({ 2: 2, 3: null }, 1).tick(1)).toEqual([encodeVersionUpgrade(1)]);
   });
 
   it('waits for all members, including learners, and picks the highest common version', () => {

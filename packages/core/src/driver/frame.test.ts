@@ -4,20 +4,19 @@ import { decodeFrame, FrameReader, FrameWriter, type ReadResult, toFrameBuffers,
 
 const MESSAGE: RaftMessage = { type: 'readIndex', boot: 3, batch: 4 };
 
-it('a frame carries the sender’s cluster ID, unless the peer does not support that field', () => {
+it('a frame carries the sender’s cluster ID', () => {
   const writer = new FrameWriter(raftCodec, 9);
-  const frames = [2 ** 48, undefined, 0].map((cluster) => writer.encode(MESSAGE, cluster));
+  const frames = [2 ** 48, 0].map((cluster) => writer.encode(MESSAGE, cluster));
   expect(frames.map((frame) => decodeFrame(raftCodec, frame))).toEqual(
-    [2 ** 48, undefined, 0].map((cluster) => ({ directory: 9, message: MESSAGE, cluster })),
+    [2 ** 48, 0].map((cluster) => ({ directory: 9, message: MESSAGE, cluster })),
   );
 });
 
-it('a message to several peers is encoded once for each frame format', () => {
+it('a message to several peers is encoded once, unless the cluster ID changes', () => {
   const writer = new FrameWriter(raftCodec, 9);
-  const [withCluster, withoutCluster] = [writer.encode(MESSAGE, 7), writer.encode(MESSAGE, undefined)];
-  expect(writer.encode(MESSAGE, 7)).toBe(withCluster);
-  expect(writer.encode(MESSAGE, undefined)).toBe(withoutCluster);
-  expect(writer.encode({ ...MESSAGE }, 7)).not.toBe(withCluster);
+  const frame = writer.encode(MESSAGE, 7);
+  expect(writer.encode(MESSAGE, 7)).toBe(frame);
+  expect(writer.encode(MESSAGE, 8)).not.toEqual(frame);
 });
 
 function concat(pieces: readonly Uint8Array[]): Uint8Array {

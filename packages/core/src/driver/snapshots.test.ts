@@ -264,7 +264,7 @@ it('rejects a snapshot that is not the announced one, and installs the next', ()
 it('drops a truncated frame, and delivers the next', () => {
   const member = new Member();
   const message = { type: 'needSnapshot', minIndex: 5 } as const;
-  const frame = new FrameWriter(raftCodec, 1).encode(message, undefined);
+  const frame = new FrameWriter(raftCodec, 1).encode(message, 0);
   member.receive(frame.subarray(0, -1));
   member.receive(frame);
   expect(member.events.filter(({ type }) => type === 'receive')).toMatchObject([{ message }]);
@@ -276,6 +276,6 @@ it('handles no input after a disk error has stopped it', () => {
   member.emit(...createEntries(1).map(persistEffect));
   expect(() => member.runDisk()).toThrow('EIO');
   const eventCount = member.events.length;
-  member.receive(new FrameWriter(raftCodec, 1).encode({ type: 'removed' }, undefined));
+  member.receive(new FrameWriter(raftCodec, 1).encode({ type: 'removed' }, 0));
   expect(member.events).toHaveLength(eventCount);
 });

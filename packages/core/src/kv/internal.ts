@@ -3,4 +3,5 @@ export { readTransaction, writeTransaction } from './engine.ts';
 export { HandOver, leaseTimesCodec } from './lease/hand-over.ts';
 export { MemoryEngine } from './memory-engine.ts';
 export { decodeStoreCommand, type StoreCommand } from './readable-command.ts';
+export { ASSUMED_KV_RULES_VERSION } from './rules.ts';
 export { WATCH_LIMITS } from './watch/watches.ts';

@@ -13,5 +13,8 @@
  */
 export const LATEST_KV_RULES_VERSION = 5;
 
+/** Every member that this release admits supports this version, so the leader need not wait for one that is absent. */
+export const ASSUMED_KV_RULES_VERSION = 5;
+
 /** The first rules version with checksums. */
 export const CHECKSUM_RULES = 4;

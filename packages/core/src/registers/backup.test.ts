@@ -3,7 +3,7 @@ import { MS, RegistersCluster } from '../verification/protocols/registers/manual
 import { decodeRegisterRecord, type RegisterRecord } from './record.ts';
 
 const SECOND = 1_000 * MS;
-const newCluster = () => new RegistersCluster(3, { rulesVersion: 5, limits: { turnKeys: 2 } });
+const newCluster = () => new RegistersCluster(3, { limits: { turnKeys: 2 } });
 
 function save(cluster: RegistersCluster, id: number, betweenRecords = () => {}): RegisterRecord[] {
   const backup = cluster.replica(id).openBackup();

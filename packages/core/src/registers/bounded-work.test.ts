@@ -6,7 +6,6 @@ import { MS, RegistersCluster } from '../verification/protocols/registers/manual
 
 const SECOND = 1_000 * MS;
 const SETTINGS = {
-  rulesVersion: 5,
   limits: { turnKeys: 4, hints: 2 },
   buckets: [{ prefix: 's', admits: 'siblings' }],
 } as const;

@@ -46,8 +46,6 @@ export type RegisterEvent =
   | { readonly type: 'tick' }
   /** A membership change: the cluster has committed `membership`. */
   | { readonly type: 'move'; readonly membership: Membership }
-  /** Every member supports rules version 5. */
-  | { readonly type: 'upgrade' }
   /** Starts a pull from every peer. `peerProgress` says when it has finished. */
   | { readonly type: 'sync' }
   /** The log has failed permanently. Every request in flight fails as `NotApplied` or `Unknown`. */

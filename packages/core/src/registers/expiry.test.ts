@@ -4,7 +4,7 @@ import { MS, RegistersCluster } from '../verification/protocols/registers/manual
 
 const SECOND = 1_000 * MS;
 const newCluster = (size = 3, settings = {}) =>
-  new RegistersCluster(size, { rulesVersion: 5, buckets: [{ prefix: 'cart', admits: 'siblings' }], ...settings });
+  new RegistersCluster(size, { buckets: [{ prefix: 'cart', admits: 'siblings' }], ...settings });
 const readAll = (cluster: RegistersCluster) =>
   cluster.ids.map((id) => cluster.describeOutcome(cluster.read(id, 'k', 'eventual')));
 const liveBytes = (cluster: RegistersCluster) => cluster.ids.map((id) => cluster.replica(id).usage.liveBytes);
@@ -104,7 +104,7 @@ describe('a weak deletion (REG1)', () => {
   });
 
   it('from an older release is logged and collected', () => {
-    const cluster = newCluster(3, { rulesVersion: 4 });
+    const cluster = newCluster(3);
     cluster.runAndGetOutcome(cluster.write(1, 'k', 'durable', 'eventual'));
     const tag = { time: { physicalMs: cluster.member(2).wallMs, logical: 0 }, member: 2, incarnation: 201, boot: 1 };
     const version = { key: 'k', tag, dot: null, dependencies: VectorClock.empty, value: null, siblings: null };
@@ -124,7 +124,7 @@ describe('a weak deletion (REG1)', () => {
 it('a member that starts alone with a clock behind its log handles no deadline, until a majority confirms the clock', () => {
   const warnings: string[] = [];
   const buckets = [{ prefix: 'cart', admits: 'siblings' }] as const;
-  const cluster = new RegistersCluster(3, { rulesVersion: 5, buckets, onWarning: (text) => warnings.push(text) });
+  const cluster = new RegistersCluster(3, { buckets, onWarning: (text) => warnings.push(text) });
   const write = (key: string, options = {}) =>
     cluster.runAndGetOutcome(cluster.write(1, key, 'v', 'eventual', options));
   write('ended', { ttlMs: 100 });

@@ -3,6 +3,6 @@
 export { minBlockingSetSize } from '../consensus/epochs.ts';
 export type { RegistersBackup } from './backup.ts';
 export { type RegisterMessage, readRegisterMessage } from './message.ts';
-export { EXPIRY_RULES, majoritySize } from './options.ts';
+export { majoritySize } from './options.ts';
 export { findWriteOptionsProblem, type TimeLeft } from './request.ts';
 export { VECTOR_CLOCK } from './version.ts';

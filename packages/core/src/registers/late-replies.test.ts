@@ -22,7 +22,7 @@ it('a reply from before a restart answers no new request, even if the log has lo
 });
 
 it('a late page of an abandoned comparison deletes no key (REG29)', () => {
-  const cluster = new RegistersCluster(3, { rulesVersion: 5, limits: { pageKeys: 2 } });
+  const cluster = new RegistersCluster(3, { limits: { pageKeys: 2 } });
   for (const key of 'abcde') cluster.runAndGetOutcome(cluster.write(1, key, 'kept', 'strong'));
   cluster.shouldHold = (_, __, message) => message.type === 'listed' && message.page.versions[0]?.key === 'c';
   cluster.damageTail(2, cluster.member(2).log.length);

@@ -141,7 +141,7 @@ export type RegisterMessage =
       readonly weak: StripeChecksums;
       /** A checksum of the sender's buckets. */
       readonly buckets: number;
-      /** Whether the sender uses rules version 5. */
+      /** Always true. It tells a peer that has not written its `upgrade` record yet to do so. */
       readonly isUpgraded: boolean;
     }
   /** Versions that the receiver may lack. `collected` is as in `delta`. `range` and `wants` are unused. */

@@ -16,14 +16,7 @@ import {
 import { addToContext, CAUSAL_CONTEXT, type CausalContext } from './causal-context.ts';
 import { KEY_PAGE, type KeyPage } from './message.ts';
 import type { RegistersContext } from './registers-context.ts';
-import {
-  type FailureCode,
-  isWrite,
-  needsUpgrade,
-  REQUEST_CODEC,
-  type RegisterEntry,
-  type RegisterRequest,
-} from './request.ts';
+import { type FailureCode, isWrite, REQUEST_CODEC, type RegisterEntry, type RegisterRequest } from './request.ts';
 import { TAG, type Tag, VERSION, type Version } from './version.ts';
 
 const STAGES = ['waiting', 'querying', 'storing', 'logging', 'gathering', 'copying', 'scanning'] as const;
@@ -191,7 +184,6 @@ export function mustWaitForJoin(context: RegistersContext, { level }: RegisterRe
 
 export function timeoutCode(context: RegistersContext, stage: Stage, request: RegisterRequest): FailureCode {
   if (stage !== 'waiting') return request.level === 'strong' ? 'NoMajority' : 'TimedOut';
-  if (needsUpgrade(request) && !context.isUpgraded) return 'NotUpgraded';
   if (!mustWaitForJoin(context, request)) return 'BehindToken';
   return context.store.hasEverJoined ? 'NoMajority' : 'NotJoined';
 }

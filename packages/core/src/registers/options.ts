@@ -35,7 +35,6 @@ export interface Bucket {
    * Which requests the bucket admits.
    * `strong`: writes at weaker levels are rejected, so `strong` reads see every acknowledged write.
    * `siblings`: a key keeps all its concurrent values, and must be accessed with `readSiblings` and `writeSibling`.
-   * Before rules version 5, the `siblings` buckets cannot change, and must be the same on all members.
    */
   readonly admits: 'any' | 'strong' | 'siblings';
 }
@@ -69,9 +68,6 @@ export interface RegisterLimits {
 }
 
 export const DEFAULT_TURN_KEYS = 1_024;
-
-/** The first rules version with expiry, `copies`, backups, and buckets that can change. */
-export const EXPIRY_RULES = 5;
 
 export const REGISTER_LIMITS: RegisterLimits = {
   requests: 10_000,
@@ -111,12 +107,9 @@ export interface RegistersOptions {
    * they fail immediately with `NotJoined`.
    */
   readonly waitsUntilJoined?: boolean;
-  /**
-   * The rules version that every member supports. From 5 on, the replica writes formats that earlier releases cannot
-   * read, and its log and its peers remember that. Default: 4.
-   */
+  /** Has no effect: the registers always use the newest rules. */
   readonly rulesVersion?: number;
-  /** The cluster's name. Under rules version 5, other clusters reject this cluster's tokens and contexts. */
+  /** The cluster's name. Other clusters reject this cluster's tokens and contexts. */
   readonly cluster?: string;
   /** While this returns true, peers' messages that carry values are dropped. Anti-entropy fetches them later. */
   readonly isOutOfMemory?: () => boolean;

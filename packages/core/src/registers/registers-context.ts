@@ -29,7 +29,6 @@ import {
   type Bucket,
   configurationId,
   DEFAULT_TURN_KEYS,
-  EXPIRY_RULES,
   MAX_DRIFT_MS,
   majoritySize,
   REGISTER_LIMITS,
@@ -257,12 +256,11 @@ export class RegistersContext extends SerializableState {
     this.clockSkew.setVoters(voters, majoritySize(voters));
   }
 
-  /** Members adopt rules version 5 at different times, so each accepts the IDs of both versions. */
+  /** The id with the buckets is that of a store without an `upgrade` record, which a peer may still have. */
   #computeIds(initialMembers: readonly number[]): StoreIds {
     const { upgrade } = this.store;
     const id = configurationId(initialMembers);
     const clusterId = crc32c(utf8(`${id} ${this.#options.cluster ?? ''}`));
-    // A member with a new data directory uses this ID until it learns of the upgrade.
     const idWithBuckets = configurationId(initialMembers, this.#buckets);
     if (upgrade === null) return { inMessages: [idWithBuckets, id], inTokens: [idWithBuckets, clusterId] };
     if (upgrade.formerId === null) return { inMessages: [id, idWithBuckets], inTokens: [clusterId] };
@@ -270,16 +268,12 @@ export class RegistersContext extends SerializableState {
     return { inMessages: [id, ...formerIds], inTokens: [clusterId, ...formerIds] };
   }
 
-  /** Adopts rules version 5. That takes effect at once, because the log records it before anything in a new format. */
-  upgrade(onDurable: OnDurable): void {
-    if (this.isUpgraded) return;
+  /** Records that this store uses today's formats, before it writes any, and which id its older tokens have. */
+  #upgrade(onDurable: OnDurable): void {
+    if (this.store.upgrade !== null) return;
     const upgradeRecord = { type: 'upgrade', upgrade: { formerId: this.#ids.inMessages[0] } } as const;
     this.#apply(upgradeRecord);
     this.persist(upgradeRecord, { type: 'nothing' }, onDurable);
-  }
-
-  get isUpgraded(): boolean {
-    return this.store.upgrade !== null;
   }
 
   warn(message: string): void {
@@ -347,7 +341,7 @@ export class RegistersContext extends SerializableState {
     this.#applyMembership();
     this.store.resetCounters();
     this.#loggedTimeMs = Math.max(this.store.latestTagMs, this.store.collectedThrough?.time.physicalMs ?? 0);
-    if ((this.#options.rulesVersion ?? 0) >= EXPIRY_RULES) this.upgrade(onDurable);
+    this.#upgrade(onDurable);
     this.#checkBuckets();
     this.#lastDotSequence = this.store.lastSequence(this.member, this.directory);
   }
@@ -356,12 +350,11 @@ export class RegistersContext extends SerializableState {
     const key = this.store.findBucketMismatch();
     if (key === null) return;
     const problem = `The key ${JSON.stringify(key)} was written with different buckets.`;
-    if (this.isUpgraded && !this.store.isInitialKey(key))
+    if (!this.store.isInitialKey(key))
       return this.warn(`${problem} Reads of such keys fail until they are written again, or the buckets are restored.`);
-    const reason = this.isUpgraded ? 'for initial keys' : 'until every member is upgraded';
     throw new PolderError(
       'BucketMismatch',
-      `${problem} Which keys keep siblings is fixed ${reason}: restore the earlier buckets.`,
+      `${problem} Which keys keep siblings is fixed for initial keys: restore the earlier buckets.`,
     );
   }
 

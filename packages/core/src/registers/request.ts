@@ -48,7 +48,7 @@ export type SiblingRequestOptions = Omit<RegisterRequestOptions, 'level' | 'degr
   readonly degradeTo: 'eventual' | null;
 };
 
-/** Options of writes below the `strong` level. They need rules version 5. */
+/** Options of writes below the `strong` level. */
 interface WriteOptions {
   /** The value expires this long after the write, by the coordinator's wall clock. */
   readonly ttlMs?: number;
@@ -159,9 +159,7 @@ export type FailureCode =
   /** The tag of a retry belongs to a write of another value. */
   | 'TagMismatch'
   /** The key holds only a plain value and its bucket serves siblings, or the reverse. */
-  | 'BucketMismatch'
-  /** `ttlMs` and `copies` need rules version 5. */
-  | 'NotUpgraded';
+  | 'BucketMismatch';
 
 export type RegisterOutcome =
   | (RegisterResponseMetadata & { readonly type: 'written'; readonly tag: Tag })
@@ -344,10 +342,6 @@ export function findWriteOptionsProblem(request: RegisterRequest, voterCount: nu
 export function countNeededCopies(request: RegisterRequest, voters: readonly number[]): number {
   const copies = isWrite(request) ? (request.copies ?? 1) : 1;
   return copies === 'majority' ? majoritySize(voters) : copies;
-}
-
-export function needsUpgrade(request: RegisterRequest): boolean {
-  return isWrite(request) && (request.ttlMs !== undefined || (request.copies ?? 1) !== 1);
 }
 
 function checkWrite(

@@ -296,17 +296,6 @@ describe('siblings', () => {
       expect([...cluster.readSiblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  it('under rules version 4, a member does not start if its keys were written with different buckets (REG16)', () => {
-    const cluster = createCluster({ rulesVersion: 4 });
-    cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, 'a'));
-    const { log, boot } = cluster.member(1);
-    const withoutBuckets = new RegistersCluster(3, { rulesVersion: 4 });
-    withoutBuckets.crash(1);
-    withoutBuckets.member(1).log = log;
-    withoutBuckets.member(1).boot = boot;
-    expect(() => withoutBuckets.start(1)).toThrow(expect.objectContaining({ code: 'BucketMismatch' }));
-  });
-
   it('a range contains each sibling, latest first', () => {
     const cluster = createCluster();
     for (const value of ['a', 'b']) cluster.runAndGetOutcome(cluster.writeSibling(1, KEY, value), MS);

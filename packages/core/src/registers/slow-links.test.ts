@@ -7,7 +7,7 @@ describe.each([
   ['syncs', 3_000],
 ])('with %s of %i ms', (slowPart, durationMs) => {
   function startCluster() {
-    const cluster = new RegistersCluster(3, { rulesVersion: 5 });
+    const cluster = new RegistersCluster(3);
     cluster.shouldHold = () => slowPart === 'round trips';
     function run(): void {
       for (let elapsedMs = 0; elapsedMs < 30_000; elapsedMs += 100) {

@@ -6,7 +6,7 @@ import { compareTags } from './version.ts';
 const SECOND = 1_000 * MS;
 
 function startCluster(size = 3) {
-  const cluster = new RegistersCluster(size, { rulesVersion: 5, limits: { pageKeys: 2 } });
+  const cluster = new RegistersCluster(size, { limits: { pageKeys: 2 } });
   for (const key of ['a', 'b', 'k', 'x', 'y']) cluster.runAndGetOutcome(cluster.write(1, key, 'old', 'strong'));
   const lengths = new Map(cluster.ids.map((id) => [id, cluster.member(id).log.length]));
   return {

@@ -17,34 +17,19 @@ function writeCausally(cluster: RegistersCluster): Uint8Array {
   return Object(cluster.outcomes.get(id)).token;
 }
 
-describe('rules version 5 (REG27)', () => {
-  it.each([{ ttlMs: 1_000 }, { copies: 2 }])(
-    'is needed for %o, spreads to peers, and outlasts a restart',
-    (options) => {
-      const cluster = new RegistersCluster(3, { rulesVersion: 4 });
-      expect(cluster.runAndGetOutcome(cluster.write(2, 'k', 'v', 'eventual', options))).toBe('NotApplied: NotUpgraded');
-      cluster.step(1, { type: 'upgrade' });
-      cluster.run(10 * SECOND);
-      cluster.start(2);
-      expect(cluster.runAndGetOutcome(cluster.write(2, 'k', 'v', 'eventual', options))).toBe('written at eventual');
-    },
-  );
-
-  it('keeps earlier tokens valid across a change of buckets, and rejects those of another cluster', () => {
-    const cluster = new RegistersCluster(1, { rulesVersion: 4, cluster: 'one', buckets: CARTS });
-    const earlier = writeCausally(cluster);
-    restartWith(cluster, 1, { rulesVersion: 5 });
-    restartWith(cluster, 1, { buckets: [] });
-    const foreign = writeCausally(new RegistersCluster(1, { cluster: 'two', rulesVersion: 5 }));
-    const read = (token: Uint8Array) => cluster.runAndGetOutcome(cluster.read(1, 'k', 'causal', { token }));
-    expect([read(earlier), read(foreign)]).toEqual(['v', 'NotApplied: ForeignToken']);
-  });
+it('a token stays valid across a change of buckets, and another cluster rejects it (REG27)', () => {
+  const cluster = new RegistersCluster(1, { cluster: 'one', buckets: CARTS });
+  const earlier = writeCausally(cluster);
+  restartWith(cluster, 1, { buckets: [] });
+  const foreign = writeCausally(new RegistersCluster(1, { cluster: 'two' }));
+  const read = (token: Uint8Array) => cluster.runAndGetOutcome(cluster.read(1, 'k', 'causal', { token }));
+  expect([read(earlier), read(foreign)]).toEqual(['v', 'NotApplied: ForeignToken']);
 });
 
 describe('a change of buckets (REG28)', () => {
   it('keeps both kinds of write to one key, and warns while the members differ', () => {
     const warnings: string[] = [];
-    const cluster = new RegistersCluster(3, { rulesVersion: 5, onWarning: (message) => warnings.push(message) });
+    const cluster = new RegistersCluster(3, { onWarning: (message) => warnings.push(message) });
     restartWith(cluster, 3, { buckets: CARTS });
     cluster.write(1, 'cart', 'plain', 'eventual');
     cluster.runAndGetOutcome(cluster.writeSibling(3, 'cart', 'sibling'));
@@ -59,7 +44,7 @@ describe('a change of buckets (REG28)', () => {
     [CARTS, []],
     [[], CARTS],
   ])('lets a plain deletion remove a value of the other kind, from %j to %j', (before, after) => {
-    const cluster = new RegistersCluster(1, { rulesVersion: 5, buckets: before });
+    const cluster = new RegistersCluster(1, { buckets: before });
     cluster.runAndGetOutcome(
       before === CARTS ? cluster.writeSibling(1, 'cart', 'v') : cluster.write(1, 'cart', 'v', 'eventual'),
     );
@@ -72,7 +57,7 @@ describe('a change of buckets (REG28)', () => {
   it.each(['eventual', 'strong'] as const)(
     'fails %s reads of a key that holds only the other kind, until it is written',
     (level) => {
-      const cluster = new RegistersCluster(1, { rulesVersion: 5, buckets: CARTS });
+      const cluster = new RegistersCluster(1, { buckets: CARTS });
       cluster.runAndGetOutcome(cluster.writeSibling(1, 'cart', 'sibling'));
       restartWith(cluster, 1, { buckets: [] });
       const range = {
@@ -98,7 +83,7 @@ describe('a change of buckets (REG28)', () => {
     ['expired', 'eventual', 'v', { ttlMs: 100 }, 1],
     ['weak and expired', 'weak', 'v', { ttlMs: 100 }, 1],
   ] as const)('leaves a key absent once its new plain value is %s', (_, level, value, options, records) => {
-    const cluster = new RegistersCluster(1, { rulesVersion: 5, buckets: CARTS });
+    const cluster = new RegistersCluster(1, { buckets: CARTS });
     cluster.runAndGetOutcome(cluster.writeSibling(1, 'cart', 'sibling'));
     restartWith(cluster, 1, { buckets: [] });
     if (level !== 'weak') cluster.runAndGetOutcome(cluster.write(1, 'cart', 'plain', level));
@@ -108,7 +93,7 @@ describe('a change of buckets (REG28)', () => {
   });
 
   it('leaves a key absent once its new siblings have expired, and lets a deletion free the old value', () => {
-    const cluster = new RegistersCluster(1, { rulesVersion: 5 });
+    const cluster = new RegistersCluster(1);
     cluster.runAndGetOutcome(cluster.write(1, 'cart', 'plain', 'eventual'));
     restartWith(cluster, 1, { buckets: CARTS });
     cluster.runAndGetOutcome(cluster.writeSibling(1, 'cart', 'sibling', { ttlMs: 100 }), 10 * SECOND);
@@ -118,7 +103,7 @@ describe('a change of buckets (REG28)', () => {
   });
 
   it('lets an eventual deletion remove old siblings from a strong bucket', () => {
-    const cluster = new RegistersCluster(1, { rulesVersion: 5, buckets: CARTS });
+    const cluster = new RegistersCluster(1, { buckets: CARTS });
     cluster.runAndGetOutcome(cluster.writeSibling(1, 'cart', 'sibling'));
     restartWith(cluster, 1, { buckets: [{ prefix: 'cart', admits: 'strong' }] });
     cluster.runAndGetOutcome(cluster.write(1, 'cart', null, 'eventual'), 10 * SECOND);
@@ -126,7 +111,7 @@ describe('a change of buckets (REG28)', () => {
   });
 
   it('is rejected for an initial key', () => {
-    const cluster = new RegistersCluster(1, { rulesVersion: 5, initial: new Map([['cart', utf8('v')]]) });
+    const cluster = new RegistersCluster(1, { initial: new Map([['cart', utf8('v')]]) });
     expect(() => restartWith(cluster, 1, { buckets: CARTS })).toThrow('for initial keys');
   });
 });

@@ -3,7 +3,7 @@ import { MS, RegistersCluster } from '../verification/protocols/registers/manual
 
 describe('a write with copies (REG25)', () => {
   it('is acknowledged only when a copy is causally readable, so that it survives its coordinator', () => {
-    const cluster = new RegistersCluster(3, { rulesVersion: 5 });
+    const cluster = new RegistersCluster(3);
     cluster.shouldDrop = (_, __, message) =>
       message.type === 'delta' || (message.type === 'push' && message.version.key === 'lost');
     cluster.write(1, 'lost', 'v', 'eventual');
@@ -21,7 +21,7 @@ describe('a write with copies (REG25)', () => {
     ['majority', { type: 'Unknown', code: 'TimedOut', reached: [1, 2] }],
     [6, { type: 'NotApplied', code: 'InvalidRequest' }],
   ] as const)('of %s, with two of five members, ends as %o', (copies, outcome) => {
-    const cluster = new RegistersCluster(5, { rulesVersion: 5 });
+    const cluster = new RegistersCluster(5);
     cluster.partition([1, 2], [3, 4, 5]);
     const id = cluster.write(1, 'k', 'v', 'eventual', { copies });
     cluster.run(400 * MS);
@@ -43,19 +43,19 @@ it('a retry is rejected if its tag belongs to another value, even at a member th
 });
 
 it.each([
-  [5, null, { type: 'read', level: 'strong' }],
-  [4, 'eventual', { type: 'read', level: 'eventual' }],
-  [4, null, { code: 'Contended' }],
+  ['strong', null, { type: 'read', level: 'strong' }],
+  ['eventual', 'eventual', { type: 'read', level: 'eventual' }],
+  ['eventual', null, { code: 'Contended' }],
 ] as const)(
-  'a strong read that strong writes overtake, under rules %i and degradeTo %s, ends as %o (REG5)',
-  (rulesVersion, degradeTo, outcome) => {
-    const cluster = new RegistersCluster(3, { rulesVersion, limits: { rounds: 2 } });
+  'a strong read that %s writes overtake, with degradeTo %s, ends as %o (REG5)',
+  (level, degradeTo, outcome) => {
+    const cluster = new RegistersCluster(3, { limits: { rounds: 2 } });
     cluster.shouldDrop = (_, to, { type }) => to === 1 && type !== 'queried' && type !== 'stored';
     cluster.shouldHold = (from, _, { type }) => from === 1 && type === 'store';
-    cluster.runAndGetOutcome(cluster.write(2, 'k', 'first', 'strong'), MS);
+    cluster.runAndGetOutcome(cluster.write(2, 'k', 'first', level), MS);
     const id = cluster.read(1, 'k', 'strong', { degradeTo });
     cluster.run(MS);
-    cluster.runAndGetOutcome(cluster.write(2, 'k', 'second', 'strong'), MS);
+    cluster.runAndGetOutcome(cluster.write(2, 'k', 'second', level), MS);
     cluster.releaseHeld();
     expect(cluster.outcomes.get(id)).toMatchObject(outcome);
   },
@@ -66,7 +66,7 @@ describe('degradeTo (REG12)', () => {
   const COPIES = { ...OPTIONS, copies: 'majority' } as const;
 
   function isolateFirst(forUs: number): RegistersCluster {
-    const cluster = new RegistersCluster(3, { rulesVersion: 5, buckets: [{ prefix: 'cart', admits: 'siblings' }] });
+    const cluster = new RegistersCluster(3, { buckets: [{ prefix: 'cart', admits: 'siblings' }] });
     cluster.partition([1], [2, 3]);
     cluster.run(forUs);
     return cluster;
@@ -115,7 +115,7 @@ describe('degradeTo (REG12)', () => {
 });
 
 it('an eventual write follows what its session has read, even at a member that lacks it and has a slower clock', () => {
-  const cluster = new RegistersCluster(3, { rulesVersion: 5 });
+  const cluster = new RegistersCluster(3);
   cluster.member(1).wallMs += 400;
   cluster.shouldDrop = (_, to) => to === 3;
   cluster.runAndGetOutcome(cluster.write(1, 'k', 'first', 'eventual', { copies: 'majority' }), 1_000);

@@ -10,17 +10,13 @@ import type { RegistersEngine } from './engine.ts';
 const SYNC_TIMEOUT_MS = 30_000;
 const POLL_INTERVAL_MS = 20;
 
-/**
- * Fetches the writes of all reachable members, and opens the section. Returns null before rules version 5, because the
- * backup must then stay readable for the previous release.
- */
+/** Fetches the writes of all reachable members, and opens the section. */
 export async function openRegistersSection(
   engine: RegistersEngine,
   buckets: readonly Bucket[],
   signal: AbortSignal,
-): Promise<SectionSource | null> {
+): Promise<SectionSource> {
   engine.sync();
-  if (!engine.view.isUpgraded) return null;
   const unsynced = (): number[] =>
     engine.view.peerProgress().flatMap(({ member, isSynced }) => (isSynced ? [] : member));
   const deadlineMs = performance.now() + SYNC_TIMEOUT_MS;

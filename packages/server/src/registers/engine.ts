@@ -41,7 +41,6 @@ export type MemberHost = Pick<Host<never, never, never, never>, 'options' | 'lin
 export interface EngineOptions extends RegistersSettings, Pick<MemberEnvironment, 'fileSystem'> {
   /** The ids of the initial members, with which the register store was created. */
   readonly initialMembers: readonly number[];
-  readonly rulesVersion: number;
   readonly isOutOfMemory: () => boolean;
   readonly network: Network;
   readonly onResponse: (id: number, outcome: RegisterOutcome) => void;
@@ -91,7 +90,6 @@ export class RegistersEngine {
       waitsUntilJoined: true,
       cluster,
       trustLog,
-      rulesVersion: options.rulesVersion,
       isOutOfMemory: options.isOutOfMemory,
       getFreeBytes: (peer) => network.getFreeBytes?.(peer) ?? Infinity,
       onWarning: (message) => logger.warn({ store: 'registers' }, message),
@@ -169,11 +167,6 @@ export class RegistersEngine {
     this.#world.scheduleTick();
   }
 
-  setRulesVersion(version: number): void {
-    this.#registersHost.setRulesVersion(version);
-    if (this.#registersHost.waiting) this.#world.scheduleTick();
-  }
-
   /** Starts a pull from every peer. From now on, `peerProgress` refers to that pull. */
   sync(): void {
     this.#registersHost.sync();
@@ -182,14 +175,7 @@ export class RegistersEngine {
 
   get view(): Pick<
     RegistersHost,
-    | 'usage'
-    | 'isUpgraded'
-    | 'isLogSuspect'
-    | 'isInMinority'
-    | 'isShortOfMemory'
-    | 'peerProgress'
-    | 'findHolders'
-    | 'openBackup'
+    'usage' | 'isLogSuspect' | 'isInMinority' | 'isShortOfMemory' | 'peerProgress' | 'findHolders' | 'openBackup'
   > {
     return this.#registersHost;
   }

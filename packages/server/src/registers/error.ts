@@ -91,8 +91,6 @@ export function adviceFor(code: RegisterErrorCode): string {
       return 'This tag belongs to another value. A tag only retries the same write: for compare-and-set, use the key-value store.';
     case 'BucketMismatch':
       return 'A key was written while its prefix had another siblings setting. Restore the earlier buckets, or delete the key at level eventual.';
-    case 'NotUpgraded':
-      return 'ttl and copies need every member to have run this release. Start all members, and try again.';
     case 'Stopped':
       return 'This member is stopping. Ask another one.';
     case 'NotServed':

@@ -42,7 +42,6 @@ function createLeader(situation: Situation) {
       status: () =>
         ({ phase, membership: machine.registers, voting, joinedMembers, away, joined: !lagging.includes(1) }) as never,
       changeMembership() {},
-      setRulesVersion() {},
       open() {},
       close() {},
     },

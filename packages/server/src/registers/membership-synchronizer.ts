@@ -44,7 +44,6 @@ export interface LocalRegisters {
   /** Returns the status, or null if the registers are not running. */
   status(): HostStatus | null;
   changeMembership(membership: Membership): void;
-  setRulesVersion(version: number): void;
   /** Starts the registers if they are not running yet. */
   open(initialMembers: readonly number[]): void;
   /** Closes the registers if they are running. */
@@ -77,7 +76,6 @@ export class MembershipSynchronizer {
   }
 
   check(): void {
-    this.#registers.setRulesVersion(this.#cluster.machine.rules.agreed);
     const { configuration } = this.#cluster.status();
     const agreedMembership = this.#cluster.machine.registers;
     if (configuration !== this.#configuration || agreedMembership !== this.#agreedMembership) {

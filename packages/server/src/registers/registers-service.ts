@@ -11,7 +11,7 @@ import {
   type RegisterOutcome,
   type RegisterRequest,
 } from '@polder/core/registers';
-import { EXPIRY_RULES, findWriteOptionsProblem } from '@polder/core/registers/internal';
+import { findWriteOptionsProblem } from '@polder/core/registers/internal';
 import { CHANNELS } from '../base/channels.ts';
 import { asError } from '../base/errors.ts';
 import type { Host } from '../host/host.ts';
@@ -122,7 +122,6 @@ export class RegistersService {
       status: () => this.status(),
       changeMembership: (membership) => this.#engine?.changeMembership(membership),
       open: (initialMembers) => this.#open(initialMembers),
-      setRulesVersion: (version) => this.#engine?.setRulesVersion(version),
       close: () => void this.#closeUntilAdded(),
     });
   }
@@ -155,7 +154,6 @@ export class RegistersService {
       ...options,
       fileSystem: this.#memberHost.telemetry.disk.instrument(options.fileSystem ?? realFileSystem, false),
       initialMembers,
-      rulesVersion: this.#memberHost.machine.rules.agreed,
       isOutOfMemory: () => this.#capacity.isOutOfMemory,
       network: this.#network,
       onResponse: (id, outcome) => this.#onResponse(id, outcome),
@@ -264,7 +262,6 @@ export class RegistersService {
       this.#pendingRequests.set(id, { request, resolve, reject });
     });
     signal?.addEventListener('abort', cancel, { once: true });
-    if (!engine.view.isUpgraded) engine.setRulesVersion(this.#memberHost.machine.rules.agreed);
     engine.request(id, request);
     return response.finally(() => signal?.removeEventListener('abort', cancel));
   }
@@ -352,7 +349,6 @@ export class RegistersService {
     await this.waitUntilOpen();
     const engine = this.#engine;
     if (engine === null || this.failure !== null || this.#isStopped) return null;
-    engine.setRulesVersion(this.#memberHost.machine.rules.agreed);
     return openRegistersSection(engine, this.#options.buckets ?? [], signal);
   }
 
@@ -380,17 +376,6 @@ export class RegistersService {
         return 'key' in request ? `${adviceFor(code)} The key is ${JSON.stringify(request.key)}.` : null;
       case 'InvalidRequest':
         return findWriteOptionsProblem(request, this.status()?.membership.voters.length ?? 1);
-      case 'NotUpgraded': {
-        const { admission, options } = this.#memberHost;
-        const isBlocking = (id: number) => id !== options.self.id && (admission.supportOf(id) ?? 0) < EXPIRY_RULES;
-        const names =
-          this.status()
-            ?.membership.members.filter(isBlocking)
-            .map((id) => this.#nameOf(id)) ?? [];
-        return names.length === 0
-          ? null
-          : `ttl and copies need every member to have run this release. Start or upgrade ${names.join(', ')}.`;
-      }
       default:
         return null;
     }

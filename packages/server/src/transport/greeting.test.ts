@@ -59,22 +59,10 @@ it('a member that is rejected because of its greeting learns the reason', async 
   expect(dialler.warnings).toEqual(['rejected by member 1: bad greeting']);
 });
 
-it('members of the first release interoperate with those of later releases', async () => {
-  const [older, newer] = [await startTransport(1, null), await startTransport(2, 'yes')];
-  newer.transport.setPeers([peerAddress(1, older)]);
-  await waitUntil(() => newer.transport.reachable().length === 1);
-  expect(newer.received).toEqual(['no greeting']);
-  // The older member ignores the greeting.
-  expect(older.received).toEqual([]);
-  newer.transport.send(1, utf8('frame'));
-  await waitUntil(() => older.received.length > 0);
-  expect(older.received).toEqual(['0: frame']);
-});
-
-it('the response to a probe includes the greeting, unless the peer runs the first release', async () => {
+it('the response to a probe includes the greeting, which is empty if the peer sends none', async () => {
   const [older, newer] = [await startTransport(1, null), await startTransport(2, 'yes')];
   const probeResult = await older.transport.probe(peerAddress(2, newer), 5_000);
   expect([probeResult.member, text(probeResult.greeting ?? utf8(''))]).toEqual([2, 'yes']);
-  expect(await newer.transport.probe(peerAddress(1, older), 5_000)).not.toHaveProperty('greeting');
+  expect((await newer.transport.probe(peerAddress(1, older), 5_000)).greeting).toHaveLength(0);
   expect(newer.received).not.toContain(`${CHANNELS.greetings}: yes`);
 });

@@ -56,7 +56,6 @@ function toGrpcCode({ code, outcome }: RegisterError): number {
     case 'NotJoined':
     case 'ClockDrift':
     case 'Starting':
-    case 'NotUpgraded':
     case 'TooLate':
     case 'Stopped':
     case 'Failed':

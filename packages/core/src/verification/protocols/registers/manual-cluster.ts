@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter, text, utf8 } from '../../../base/bytes.ts';
 import { initialMembership, type Membership } from '../../../consensus/epochs.ts';
 import type { RegisterEffect } from '../../../registers/effects.ts';
 import { type RegisterMessage, readRegisterMessage, writeRegisterMessage } from '../../../registers/message.ts';
-import { EXPIRY_RULES, type RegistersOptions } from '../../../registers/options.ts';
+import { type RegistersOptions } from '../../../registers/options.ts';
 import type { RegisterRecord } from '../../../registers/record.ts';
 import { Registers } from '../../../registers/replica.ts';
 import type { Level, RegisterOutcome, RegisterRequest } from '../../../registers/request.ts';
@@ -153,7 +153,7 @@ export class RegistersCluster {
     const { rules, ...settings } = this.settings;
     const self = { member: id, members: this.#membership.first, directory: member.directory };
     return new Registers(
-      { rulesVersion: EXPIRY_RULES, ...settings, ...self, rules: { ...REGISTER_RULES, ...rules } },
+      { ...settings, ...self, rules: { ...REGISTER_RULES, ...rules } },
       { put: (effect) => this.#onEffect(id, member, effect) },
     );
   }

@@ -1,5 +1,5 @@
 import { ByteReader, encodeToBytes } from '../../../base/bytes.ts';
-import { bool, type FieldSerializer, map, record, varint, varintOr } from '../../../consensus/codecs.ts';
+import { bool, type FieldSerializer, map, record, varint } from '../../../consensus/codecs.ts';
 import { type Codec } from '../../../consensus/replica.ts';
 import {
   type RegisterOutcome,
@@ -9,7 +9,6 @@ import {
   rejectionOutcome,
   writeRegisterRequest,
 } from '../../../registers/index.ts';
-import { EXPIRY_RULES } from '../../../registers/options.ts';
 import { REGISTER_RULES } from '../../../registers/rules.ts';
 import { omitUndefined } from '../../simulation/optional-fields.ts';
 import type { Environment, Process } from '../../simulation/protocol.ts';
@@ -48,7 +47,6 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   /** Pending client requests, by the host's request ID. */
   #pendingRequests = new Map<number, PendingRequest>();
   #lastRequestId = 0;
-  #upgradeAtUs: number;
   #hasReportedStart = false;
   /** False for a spare process, which starts its host only once it is added to the membership. */
   #isHostStarted = false;
@@ -64,7 +62,6 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     const { member, directory, world, stop } = environment;
     const { timing = FAST_REGISTER_TIMING, rules, limits, buckets, initial, checkpoint = SMALL_CHECKPOINTS } = options;
     this.#environment = environment;
-    this.#upgradeAtUs = world.clock.monotonicUs() + (options.upgradeAfterUs ?? Number.POSITIVE_INFINITY);
     this.#invariants = invariants;
     this.#agreedMembers = agreedMembers;
     this.#onChangeDue = onChangeDue;
@@ -123,7 +120,6 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
     if (!this.#isHostStarted) return;
     const { member, world } = this.#environment;
     this.#invariants.expiry.onClock(member, world.clock.wallMs(), this.#agreedMembers.latest.members);
-    if (world.clock.monotonicUs() >= this.#upgradeAtUs) this.host.setRulesVersion(EXPIRY_RULES);
     this.host.turn();
     // A response may have triggered a retry, which must be handled at the same simulated time.
     if (this.host.waiting) this.host.turn();
@@ -150,7 +146,6 @@ export class RegistersProcess extends HostedProcess implements Process<Registers
   override serializeFields(field: FieldSerializer): void {
     super.serializeFields(field);
     this.#lastRequestId = field(varint, this.#lastRequestId);
-    this.#upgradeAtUs = field(varintOr(Number.POSITIVE_INFINITY), this.#upgradeAtUs);
     this.#hasReportedStart = field(bool, this.#hasReportedStart);
     this.#isHostStarted = field(bool, this.#isHostStarted);
     this.#pendingRequests = field(map(varint, PENDING_REQUEST), this.#pendingRequests);

@@ -20,8 +20,6 @@ export interface RegistersSimulationOptions {
   readonly buckets?: RegistersOptions['buckets'];
   /** The data that the members start with. */
   readonly initial?: RegistersOptions['initial'];
-  /** How long a member runs until it learns of rules version 5, unless a peer tells it first. Default: never. */
-  readonly upgradeAfterUs?: number;
   /** Membership changes. Default: the members stay the same. */
   readonly changes?: MemberChanges;
 }

@@ -41,7 +41,7 @@ export interface LevelsOptions {
   readonly siblings?: boolean;
   /** Whether clients also read ranges, mostly at the `strong` level. Default: false. */
   readonly ranges?: boolean;
-  /** Whether clients also write with `ttlMs` and `copies`, which need `upgradeAfterUs`. Default: false. */
+  /** Whether clients also write with `ttlMs` and `copies`. Default: false. */
   readonly expiry?: boolean;
   readonly timeoutUs?: number;
 }

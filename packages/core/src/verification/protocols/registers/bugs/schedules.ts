@@ -7,7 +7,6 @@
 import { utf8 } from '../../../../base/bytes.ts';
 import { PolderError } from '../../../../base/error.ts';
 import { VectorClock } from '../../../../clocks/index.ts';
-import { EXPIRY_RULES } from '../../../../registers/options.ts';
 import type { RegisterRules } from '../../../../registers/rules.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { MS, writeHiddenCause } from '../manual-cluster.ts';
@@ -246,7 +245,7 @@ const YEAR_MS = 365 * 86_400_000;
 
 /** A short-lived value replaces a permanent one, and expires before member 3 has received it. */
 export function expiryBeforeReplication(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const cluster = newCluster({ rules, rulesVersion: EXPIRY_RULES }, recording);
+  const cluster = newCluster({ rules }, recording);
   cluster.runAndGetOutcome(cluster.write(1, 'x', 'old', 'eventual'));
   cluster.shouldDrop = (_, to) => to === 3;
   cluster.runAndGetOutcome(cluster.write(1, 'x', 'new', 'eventual', { ttlMs: 100 }), 3 * SECOND);
@@ -258,7 +257,7 @@ export function expiryBeforeReplication(rules: Partial<RegisterRules>, recording
 
 /** A member's clock is a year ahead for a moment, while a value has an hour to live. */
 export function clockPassesDeadline(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const cluster = newCluster({ rules, rulesVersion: EXPIRY_RULES }, recording);
+  const cluster = newCluster({ rules }, recording);
   cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual', { ttlMs: 3_600_000 }));
   for (const jumpMs of [YEAR_MS, -YEAR_MS]) {
     cluster.member(3).wallMs += jumpMs;
@@ -273,7 +272,7 @@ export function clockPassesDeadline(rules: Partial<RegisterRules>, recording?: R
 
 /** Member 3 does not learn the others' clocks, so it still holds an expired value after they have collected it. */
 export function auditOfExpiredValue(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const cluster = newCluster({ rules, rulesVersion: EXPIRY_RULES }, recording);
+  const cluster = newCluster({ rules }, recording);
   cluster.shouldDrop = (_, to, { type }) => to === 3 && type === 'pull';
   try {
     cluster.runAndGetOutcome(cluster.write(1, 'x', 'a', 'eventual', { ttlMs: 100 }), 10 * SECOND);
@@ -288,7 +287,7 @@ export function auditOfExpiredValue(rules: Partial<RegisterRules>, recording?: R
 /** A member restarts alone with its clock a year ahead, and a client adds an item to its cart there. */
 export function cartUpdateInTheFuture(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const buckets = [{ prefix: 'cart', admits: 'siblings' }] as const;
-  const cluster = newCluster({ rules, buckets, rulesVersion: EXPIRY_RULES }, recording);
+  const cluster = newCluster({ rules, buckets }, recording);
   cluster.runAndGetOutcome(cluster.writeSibling(1, 'cart', 'milk', { ttlMs: 3_600_000 }));
   cluster.partition([1, 2], [3]);
   cluster.crash(3);
