@@ -34,6 +34,19 @@ describe('the source tree', () => {
     expect(sources.map((path) => path.split('/').at(-1) ?? '').filter((name) => /[A-Z_ ]/.test(name))).toEqual([]);
   });
 
+  const packageSources = repoPaths.filter((path) => /^packages\/[^/]+\/src\/.*(?<!\.test)\.tsx?$/.test(path));
+
+  test('no name is kept as deprecated', () => {
+    expect(packageSources.filter((path) => readRepoFile(path).includes('@deprecated'))).toEqual([]);
+  });
+
+  test('only a migrations folder names a release', () => {
+    const releaseNumber = /(?<![\w.])0\.[1-9]\d?\.\d+(?!\.?\d)/;
+    // The oldest versions of the ORMs are no releases of Polder.
+    const others = packageSources.filter((path) => !/\/(migrations|orm)\//.test(path));
+    expect(others.filter((path) => releaseNumber.test(readRepoFile(path)))).toEqual([]);
+  });
+
   test('no test uses .skip, .todo or .only', () => {
     const skipOrOnly = /\b(?:test|it|describe)\.(?:only|skip|todo)\(/;
     expect(

@@ -4,10 +4,10 @@
  */
 import { encodeVersionUpgrade } from '@polder/core';
 import { type Cancel } from '../base/clock.ts';
-import { retireLegacyDatabase } from './legacy/retire.ts';
 import { PAGES_VERSION } from './machine/commands.ts';
 import type { SqliteMachine } from './machine/machine.ts';
 import type { SqliteMember } from './member.ts';
+import { retireLegacyDatabase } from './migrations/changesets/retire.ts';
 import { CONVERSION } from './migrations/migrate.ts';
 import { Rewriter } from './migrations/rewrite.ts';
 import { isCorruption } from './sql/database.ts';

@@ -4,13 +4,11 @@
  */
 import { assert } from '../../base/assert.ts';
 import { type ByteReader, encodeShortLived } from '../../base/bytes.ts';
-import { PolderError } from '../../base/error.ts';
 import { bool, type FieldSerializer, list, serializeNested, varint } from '../../consensus/codecs.ts';
 import type { PbftEffect } from '../../consensus/pbft/contract.ts';
 import {
   decodePbftRecord,
   encodePbftRecord,
-  PBFT_RULES,
   Pbft,
   type PbftMessage,
   type PbftOptions,
@@ -23,6 +21,7 @@ import {
 } from '../../consensus/pbft/index.ts';
 import type { RecoveredState } from '../../consensus/replica.ts';
 import { HOST_PHASE, type HostPhase, JournalHost, type JournalHostOptions } from '../../log/index.ts';
+import { inferMembers } from './migrations/infer-members.ts';
 
 type Event = Parameters<Pbft['step']>[1];
 type UnreachableEvent = Extract<Event, { type: 'unreachable' }>;
@@ -199,37 +198,4 @@ function isSameSet(a: readonly number[], b: readonly number[]): boolean {
 function provesAgreement(record: PbftRecord): boolean {
   if (record.type === 'image') return record.proof.length > 0;
   return ['entered', 'prepared', 'stable'].includes(record.type);
-}
-
-/**
- * Infers the member list from a log written by an earlier release, which did not store the list. The number of signers
- * in each proof reveals the quorum size. Throws `WrongMembers` if that size fits neither `members` nor a single-member
- * cluster.
- */
-export function inferMembers(
-  records: readonly PbftRecord[],
-  { member, members, rules = PBFT_RULES }: Pick<PbftOptions, 'member' | 'members' | 'rules'>,
-): readonly number[] {
-  const signerCounts = records.flatMap(listProofSigners).map((proof) => new Set(proof).size);
-  const minSigners = Math.min(...signerCounts);
-  if (minSigners >= rules.quorum(members.length, rules.faults(members.length))) return members;
-  if (minSigners === 1) return [member];
-  const problem = `The log was written by a cluster in which ${minSigners} members formed a quorum, but the member list has ${members.length}`;
-  const advice = 'PBFT cannot change its members. Restart with the original member list.';
-  throw new PolderError('WrongMembers', `${problem}. ${advice}`);
-}
-
-/** The members that signed each proof in a record. */
-function listProofSigners(record: PbftRecord): readonly (readonly number[])[] {
-  const certificates = record.type === 'prepared' ? [record.certificate] : [];
-  const imageCertificates = record.type === 'image' ? record.slots.flatMap(([, slot]) => slot.prepared ?? []) : [];
-  const checkpointProofs = record.type === 'image' || record.type === 'stable' ? [record.proof] : [];
-  return [
-    ...[...certificates, ...imageCertificates].map(({ prePrepare, prepares }) =>
-      [prePrepare, ...prepares].map((vote) => vote.member),
-    ),
-    ...checkpointProofs
-      .filter((proof) => proof.length > 0)
-      .map((proof) => proof.map((checkpoint) => checkpoint.member)),
-  ];
 }

@@ -4,7 +4,7 @@
  */
 import { truncateSync } from 'node:fs';
 import type { DatabaseSync, DatabaseSyncOptions } from 'node:sqlite';
-import { adoptDatabase, compareWithConverted } from '../legacy/convert.ts';
+import { adoptDatabase, compareWithConverted } from '../migrations/changesets/convert.ts';
 import { MigrationSession } from '../migrations/session.ts';
 import { DEFAULT_PAGE_SIZE } from '../pages/format.ts';
 import { openDatabase, openShadowDatabase } from '../sql/database.ts';

@@ -7,9 +7,11 @@ import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import { crc32c, PolderError, text, utf8 } from '@polder/core';
 import { classifyError, retryRead } from '../../base/system-errors.ts';
+import { findStateKind } from '../migrations/find-state-kind.ts';
+import { isPlausibleOldIdentity } from '../migrations/old-identity.ts';
 import { unknownFormatError } from '../unknown-format.ts';
 import type { FileSystem } from './file-system.ts';
-import { areKindsCompatible, describeStateKind, findStateKind, isStateKind, type StateKind } from './state-kind.ts';
+import { areKindsCompatible, describeStateKind, type StateKind } from './state-kind.ts';
 import { syncDirectory } from './sync-directory.ts';
 
 export const IDENTITY_FILE = 'identity.json';
@@ -72,9 +74,6 @@ export interface Owner extends Pick<Identity, 'cluster' | 'member' | 'consensus'
 }
 
 const RAFT = 'raft';
-/** The fields that a file may have after a release up to 0.4.0 has written it, without a checksum of all of them. */
-const KNOWN_FIELDS =
-  /^(cluster|member|directory|consensus|state|number|joins|backupId|recovered|replaces|unusable|successor|lostSegment|extendedSnapshotPeers|formatVersion)$/;
 
 /** Of the owner, of the member id if there is one, and of all other fields. Earlier releases wrote fewer. */
 type Checksums = readonly (number | null)[];
@@ -189,16 +188,8 @@ function corruptIdentityError(path: string, evidence: string): PolderError {
 function isIntact(identity: Identity, checksums: Checksums): boolean {
   const expected = computeChecksums(identity);
   if (identity.formatVersion !== FORMAT_VERSION) return checksums[0] !== expected[0];
-  if (checksums[ALL_FIELDS_CHECKSUM] === undefined && !isPlausible(identity)) return false;
+  if (checksums[ALL_FIELDS_CHECKSUM] === undefined && !isPlausibleOldIdentity(identity)) return false;
   return expected.every((checksum, i) => checksum === (checksums[i] ?? checksum));
-}
-
-/** Damage to the name of `checksums` makes a file look like an old one, but leaves an unknown field. */
-function isPlausible(identity: Identity): boolean {
-  const { state } = identity;
-  return (
-    Object.keys(identity).every((field) => KNOWN_FIELDS.test(field)) && (state === undefined || isStateKind(state))
-  );
 }
 
 /** The member id has a separate checksum, because earlier releases add the id without updating the checksums. */

@@ -1,10 +1,10 @@
-/** Injected bugs that show only while a condition lasts. Each is modelled on a bug of release 0.4.0. */
+/** Injected bugs that show only while a condition lasts. Each is modelled on a bug that Polder had. */
 import type { BasicStore, Entry, Store } from '../../../store/types.ts';
 import type { Clock } from '../../../support/clock.ts';
 import { toMilliseconds } from '../../../support/duration.ts';
 import type { ClientBug } from '../bugs.ts';
 
-const SOURCE = 'Polder 0.4.0';
+const SOURCE = 'Polder’s changelog';
 /** The constant that assumes a fast link and a prompt event loop. */
 const FAST_MS = 1_000;
 

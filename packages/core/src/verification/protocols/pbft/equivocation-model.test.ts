@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { explore } from '../../explore/index.ts';
-import { EquivocationModel, type EquivocationOptions } from './equivocation-model.ts';
+import { EquivocationModel, type EquivocationOptions } from './equivocation-model.test-support.ts';
 
 const FIRST_VIEW: EquivocationOptions = { allowViewChange: false };
 

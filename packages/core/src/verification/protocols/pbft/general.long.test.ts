@@ -3,7 +3,7 @@ import { explore } from '../../explore/index.ts';
 import { runOnce } from '../../simulation/search/run.ts';
 import { unreachedConditions } from '../../simulation/search/search.ts';
 import type { Trace } from '../../simulation/search/trace.ts';
-import { EquivocationModel } from './equivocation-model.ts';
+import { EquivocationModel } from './equivocation-model.test-support.ts';
 import { generalPbft, longPbft } from './searches.ts';
 
 const SEEDS = 5;

@@ -8,8 +8,8 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';
 import { startReplicated } from '../../embed/state-machine/replicated.ts';
-import { realFileSystem } from './file-system.ts';
-import { findStateKind } from './state-kind.ts';
+import { realFileSystem } from '../disk/file-system.ts';
+import { findStateKind } from './find-state-kind.ts';
 
 const listSnapshots = (directory: string) => readdirSync(directory).filter((name) => /^snapshot-\d+$/.test(name));
 

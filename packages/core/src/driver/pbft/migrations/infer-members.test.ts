@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { PbftRecord } from '../../consensus/pbft/index.ts';
-import { inferMembers } from './host.ts';
+import type { PbftRecord } from '../../../consensus/pbft/index.ts';
+import { inferMembers } from './infer-members.ts';
 
 const SIGNATURE = new Uint8Array();
 
