@@ -1,11 +1,11 @@
 /** `polder get`, `put`, `del`, `txn`, `compact` and `member list`, through the etcd API. */
-import { prefixRangeEnd } from '@polder/client/etcd';
 import type * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { callCluster } from '../kv/call-cluster.ts';
 import { parseCompare, parseOperation } from '../kv/txn-parser.ts';
 import { formatLeaseId } from '../lease/lease-id.ts';
+import { prefixEnd } from '../prefix-end.ts';
 import { isRegister } from '../registers/call.ts';
 import { shellQuote } from '../shell-command.ts';
 import { formatTable, type Terminal } from '../terminal.ts';
@@ -188,12 +188,6 @@ async function listMembers(cluster: LocatedCluster, timeoutMs: number): Promise<
       { timeoutMs: timeoutMs - limits.timeoutMs, needsLeader: false },
     );
   }
-}
-
-/** Returns the `range_end` that covers all keys with this prefix. */
-export function prefixEnd(prefix: Uint8Array): Uint8Array {
-  const end = prefixRangeEnd(prefix);
-  return end.length === 0 ? ZERO_BYTE : end;
 }
 
 /** With --prefix, an empty key means all keys, so the range starts at the first possible key. */

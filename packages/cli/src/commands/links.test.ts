@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { prefixEnd } from './kv.ts';
+import { prefixEnd } from '../prefix-end.ts';
 import { parseGroup, planPartition } from './links.ts';
 
 test('a partition blocks all links between the groups, at both ends, and none within a group', () => {

@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from 'node:fs';
+import { globSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 
 /**
@@ -6,10 +6,8 @@ import { basename, dirname, join } from 'node:path';
  * a match is returned unchanged.
  */
 export function expandWildcards(path: string): string[] {
+  if (process.platform !== 'win32') return [path];
   const directory = dirname(path);
-  if (process.platform !== 'win32' || !path.includes('*') || !existsSync(directory)) return [path];
-  const escapedName = basename(path).replace(/[^\w*]/g, '\\$&');
-  const pattern = new RegExp(`^${escapedName.replaceAll('*', '.*')}$`, 'i');
-  const names = readdirSync(directory).filter((name) => pattern.test(name));
+  const names = globSync(basename(path), { cwd: directory });
   return names.length === 0 ? [path] : names.toSorted().map((name) => join(directory, name));
 }

@@ -1,7 +1,7 @@
 /** Lets the client's registers call a member in this process. A failed request is retried at that same member. */
 
 import type { EmbeddedMember } from '../store/embedded-member.ts';
-import { ClientError } from '../support/error.ts';
+import { ClientError, misuseError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import type { CallEnvironment, MemberSource, RegisterConnection } from './member-source.ts';
 import { RegisterOperations } from './operations.ts';
@@ -11,11 +11,14 @@ export function createOperations(
   environment: CallEnvironment,
   prefix: string,
 ): RegisterOperations {
+  const callRegisters = member.callRegisters?.bind(member);
+  if (callRegisters === undefined)
+    throw misuseError('This member does not serve store.registers. Pass a member of startMember().');
   const { clock, closeSignal } = environment;
   const connection: RegisterConnection = {
     call(method, message, { signal, timeoutMs }) {
       const controller = new LinkedController(closeSignal, signal);
-      return member.callRegisters(method, message, controller.signal, timeoutMs).finally(() => controller.release());
+      return callRegisters(method, message, controller.signal, timeoutMs).finally(() => controller.release());
     },
   };
   const source: MemberSource = {

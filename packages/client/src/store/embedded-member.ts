@@ -85,7 +85,7 @@ export interface EmbeddedMember {
   /** Renews a lease. Resolves with its TTL in seconds, or 0 if there is no such lease. */
   keepAlive(lease: bigint, options: CallOptions): Promise<number>;
   /** Calls a method of the registers' gRPC service. */
-  callRegisters(
+  callRegisters?(
     method: string,
     message: Uint8Array,
     signal: AbortSignal,

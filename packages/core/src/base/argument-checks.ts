@@ -3,6 +3,7 @@
  * compiler cannot check JavaScript callers or the extra fields of a spread object.
  */
 import { PolderError } from './error.ts';
+import { formatList } from './format-list.ts';
 
 /** A validator: returns an error message that begins with the argument's name, or null if the value is valid. */
 export type Validator = (value: unknown, name: string) => string | null;
@@ -140,10 +141,6 @@ function editDistance(a: string, b: string): number {
     row = nextRow;
   }
   return row[b.length] ?? 0;
-}
-
-function formatList(names: readonly string[]): string {
-  return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
 }
 
 /** Describes a value briefly for an error message. Omits the contents of objects, which may be secret. */

@@ -1,7 +1,8 @@
 /** Reads keys, values and leases in pages, because a store can be larger than the browser's memory. */
 import { ClientError } from '@polder/client';
-import { type EtcdClient, type EtcdResponse, prefixRangeEnd } from '@polder/client/etcd';
+import { type EtcdClient, type EtcdResponse } from '@polder/client/etcd';
 import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
+import { prefixEnd } from '../../prefix-end.ts';
 
 const ROWS_PER_PAGE = 40;
 /**
@@ -29,7 +30,7 @@ export async function listKeys(
   from: Buffer | null,
   signal: AbortSignal,
 ): Promise<LiveKeys> {
-  const rangeEnd = prefixEnd(prefix);
+  const rangeEnd = Buffer.from(prefixEnd(prefix));
   const rows: LiveKey[] = [];
   let cursor = from ?? (prefix.length === 0 ? ZERO_BYTE : prefix);
   for (let reads = 0; ; reads++) {
@@ -44,17 +45,10 @@ export async function listKeys(
       const slash = name.indexOf(SLASH, prefix.length);
       folder = slash < 0 ? null : name.subarray(0, slash + 1);
       rows.push(toRow(folder ?? name, folder !== null, each));
-      cursor = folder === null ? Buffer.concat([name, ZERO_BYTE]) : prefixEnd(folder);
+      cursor = folder === null ? Buffer.concat([name, ZERO_BYTE]) : Buffer.from(prefixEnd(folder));
     }
     if (!response.more) return { rows, next: null };
   }
-}
-
-/** Returns the range end for all keys with this prefix. In etcd's API, a zero byte means no upper bound. */
-function prefixEnd(prefix: Buffer): Buffer {
-  // Pass a plain Uint8Array, because slices of a Buffer share its memory.
-  const end = prefixRangeEnd(Uint8Array.from(prefix));
-  return end.length === 0 ? ZERO_BYTE : Buffer.from(end);
 }
 
 function toRow(name: Buffer, isPrefix: boolean, { version }: KeyValue): LiveKey {

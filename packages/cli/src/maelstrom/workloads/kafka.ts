@@ -1,11 +1,11 @@
 import type { Body } from '../protocol.ts';
+import { isObject } from '../protocol.ts';
 import { checkLog, type OffsetMessage, type PollResult } from './kafka-checker.ts';
 import {
   InvalidReplyError,
   type Invocation,
   isArray,
   isInteger,
-  isRecord,
   readField,
   type SendRequest,
   type Session,
@@ -138,10 +138,10 @@ function parseMessages(
 }
 
 function isOffsets(value: unknown): value is Record<string, number> {
-  return isRecord(value) && Object.values(value).every(isInteger);
+  return isObject(value) && Object.values(value).every(isInteger);
 }
 
 function isMessages(value: unknown): value is Record<string, OffsetMessage[]> {
   const isPair = (pair: unknown): boolean => isArray(pair) && pair.length === 2 && isInteger(pair[0]);
-  return isRecord(value) && Object.values(value).every((pairs) => isArray(pairs) && pairs.every(isPair));
+  return isObject(value) && Object.values(value).every((pairs) => isArray(pairs) && pairs.every(isPair));
 }

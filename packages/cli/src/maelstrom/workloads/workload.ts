@@ -1,6 +1,6 @@
 /** The interface of a workload, and helpers to parse responses and report findings. */
 import type { SeededStream } from '../../chaos/seeded-stream.ts';
-import { type Body, isObject } from '../protocol.ts';
+import { type Body } from '../protocol.ts';
 import type { TopologyName } from './sets.ts';
 
 /** Sends a request to the client's node. Throws `RpcError`, or `InvalidReplyError` for a wrong response type. */
@@ -62,7 +62,6 @@ export function readField<T>(reply: Body, name: string, isValid: (value: unknown
 export const isArray = (value: unknown): value is unknown[] => Array.isArray(value);
 export const isInteger = (value: unknown): value is number => Number.isSafeInteger(value);
 export const isPresent = (value: unknown): value is unknown => value !== undefined;
-export const isRecord = isObject;
 
 /**
  * Returns the verdict: invalid if there are violations, unknown if `undecidedReasons` is not empty, otherwise valid.

@@ -10,7 +10,7 @@ import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
 
-const LIMITS = { ann: 1, bob: 1, cy: 2, dee: 3 };
+const LIMITS: Record<string, number> = { ann: 1, bob: 1, cy: 2, dee: 3 };
 const GROUPS = Object.keys(LIMITS);
 const current = { withRecipes, embeddedStore };
 
@@ -42,7 +42,7 @@ test.runIf(isInHistory(LATEST_RELEASE)).each(seeds)(
     const add = async (producer: number, key = GROUPS[below(GROUPS.length + 1)]) => {
       const id = String(added.length);
       added.push({ id, key });
-      await producers[producer].queue('q').add(id, { id, key, concurrency: LIMITS[key] });
+      await producers[producer]?.queue('q').add(id, { id, key, concurrency: LIMITS[key ?? ''] });
       await clock.sleep(2);
     };
     const finished: string[] = [];
@@ -50,10 +50,11 @@ test.runIf(isInHistory(LATEST_RELEASE)).each(seeds)(
     // A job holds its slot from its first start to its end, also while it waits for a retry.
     const holders = new Map(GROUPS.map((key) => [key, new Set<string>()]));
     const excesses: string[] = [];
-    const handler = async ({ id, key, attempt }: Job<unknown>) => {
+    const handler = async ({ id, attempt }: Job<unknown>) => {
+      const key = added[Number(id)]?.key ?? '';
       if (attempt === 1) firstStarts.push(id);
       const held = holders.get(key)?.add(id);
-      if (held?.size > LIMITS[key]) excesses.push([...held].join());
+      if (held !== undefined && held.size > (LIMITS[key] ?? 0)) excesses.push([...held].join());
       await clock.sleep(below(400));
       if (attempt < 3 && below(4) === 0) throw new Error('Try again.');
       held?.delete(id);

@@ -110,7 +110,6 @@ function minorityMembers(memberCount: number, leftSideSize: number): number[] {
 }
 
 function formatList(words: readonly string[]): string {
-  if (words.length < 2) return words.join('');
   // A non-breaking space keeps the last two words on one line.
-  return `${words.slice(0, -1).join(', ')} and\u00a0${words.at(-1)}`;
+  return new Intl.ListFormat('en-GB').format(words).replace(/ (?=\S+$)/, '\u00a0');
 }

@@ -3,7 +3,8 @@ import type { LiveState } from '../../../live-api.d.ts';
 import type { SentenceParts } from '../../ring/names.tsx';
 import { findLeader, type Scene, type SceneMember } from '../../run/scene.ts';
 import { type Caption, NUMBER_WORDS } from '../cluster/caption.ts';
-import { computeLag, formatCount } from './live-scene.ts';
+import { formatCount } from '../format-numbers.ts';
+import { computeLag } from './live-scene.ts';
 
 /** Lag up to this many entries is ignored, because members are not polled at the same instant. */
 const LAG_TOLERANCE = 100;

@@ -1,5 +1,6 @@
 /** Converts the last hour of a real cluster's history to the shapes of its timeline. */
 import type { LiveState } from '../../../live-api.d.ts';
+import { formatDuration } from '../format-numbers.ts';
 
 export interface HistoryShapes {
   readonly ticks: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'middle' | 'end' }[];
@@ -104,10 +105,4 @@ function placeLeaderlessLabels(
     freeUntilX = isAtEnd ? endX - LABEL_WIDTH : endX;
   }
   return labels;
-}
-
-export function formatDuration(ms: number): string {
-  if (ms < 10) return `${ms.toFixed(1)} ms`;
-  if (ms < 1_000) return `${Math.round(ms)} ms`;
-  return ms < 10_000 ? `${(ms / 1_000).toFixed(1)} s` : `${Math.round(ms / 1_000)} s`;
 }

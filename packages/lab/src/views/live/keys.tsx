@@ -3,8 +3,8 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { LiveHistory, LiveKey, LiveKeys, LiveValue } from '../../../live-api.d.ts';
 import { Icon } from '../../page/icons.tsx';
+import { formatCount } from '../format-numbers.ts';
 import { type Connection, encodeBase64Url } from './connection.ts';
-import { formatCount } from './live-scene.ts';
 import { RequestStatus, useRequest } from './request-status.tsx';
 
 interface KeysProps {

@@ -2,8 +2,8 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { LiveLeases } from '../../../live-api.d.ts';
+import { formatCount } from '../format-numbers.ts';
 import type { Connection } from './connection.ts';
-import { formatCount } from './live-scene.ts';
 import { RequestStatus, useRequest } from './request-status.tsx';
 
 const POLL_INTERVAL_MS = 5_000;

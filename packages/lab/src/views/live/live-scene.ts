@@ -2,6 +2,7 @@
 import type { LiveMember, LiveState } from '../../../live-api.d.ts';
 import type { Role } from '../../run/recording.ts';
 import type { Scene, SceneMember } from '../../run/scene.ts';
+import { formatCount } from '../format-numbers.ts';
 
 export function toScene({ atMs, members, cuts, majority }: LiveState): Scene {
   const maxCommit = Math.max(0, ...members.map(({ commit }) => commit));
@@ -59,8 +60,4 @@ function getRoleLabel({ role, isRunning }: LiveMember): string {
 export function computeLag(state: LiveState, member: LiveMember): number | null {
   const leader = state.members.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term)[0];
   return leader === undefined || member.role === null ? null : Math.max(0, leader.commit - member.applied);
-}
-
-export function formatCount(count: number): string {
-  return count.toLocaleString('en');
 }

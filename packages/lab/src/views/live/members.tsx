@@ -2,8 +2,8 @@ import type { JSX } from 'preact';
 import type { LiveMember, LiveState } from '../../../live-api.d.ts';
 import { Sentence } from '../../ring/names.tsx';
 import type { Scene } from '../../run/scene.ts';
-import { formatDuration } from './history-shapes.ts';
-import { computeLag, formatCount } from './live-scene.ts';
+import { formatCount, formatDuration } from '../format-numbers.ts';
+import { computeLag } from './live-scene.ts';
 
 export function Members({ state, scene }: { readonly state: LiveState; readonly scene: Scene }): JSX.Element {
   const { load, past } = state;

@@ -1,13 +1,12 @@
 /** Charts the metrics of a simulated fleet of clients. The legend shows the values at the selected time. */
 import { BROWNOUT, type FleetSample } from '@polder/resilience/fleet';
 import type { ComponentChildren, JSX } from 'preact';
+import { formatCount, formatDuration } from '../format-numbers.ts';
 import { CAPACITY } from './settings.ts';
 import {
   type ChartInput,
   type ChartShapes,
   chartShapes,
-  formatCount,
-  formatDuration,
   type PanelShape,
   type SeriesKind,
   sampleAt,

@@ -1,9 +1,10 @@
 import { simulateFleet } from '@polder/resilience/fleet';
 import { describe, expect, test } from 'vitest';
+import { formatCount, formatDuration } from '../format-numbers.ts';
 import { describeOutage } from './caption.ts';
 import { formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
 import { DEFAULT_SETTINGS, formatSettings, parseSettings, type Settings, toFleetOptions } from './settings.ts';
-import { chartShapes, formatCount, formatDuration } from './shapes.ts';
+import { chartShapes } from './shapes.ts';
 
 const run = (settings: Settings) => simulateFleet(toFleetOptions(settings));
 

@@ -1,5 +1,6 @@
 /** Converts the samples of a simulated fleet of clients to curves that share one time axis. */
 import { BROWNOUT, type FleetSample } from '@polder/resilience/fleet';
+import { formatCount, formatDuration } from '../format-numbers.ts';
 import { CAPACITY, OUTAGE_CAPACITY, OUTAGE_FROM_MS, type Settings } from './settings.ts';
 
 export interface ChartInput {
@@ -202,12 +203,4 @@ function roundUpScale(value: number): number {
 
 function roundToTenth(value: number): number {
   return Math.round(value * 10) / 10;
-}
-
-export function formatCount(value: number): string {
-  return Math.round(value).toLocaleString('en');
-}
-
-export function formatDuration(ms: number): string {
-  return ms < 1_000 ? `${Math.round(ms)} ms` : `${Number((ms / 1_000).toFixed(1))} s`;
 }

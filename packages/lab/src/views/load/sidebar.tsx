@@ -2,12 +2,12 @@ import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { ViewProps } from '../../page/views.ts';
 import { Slider, Switch } from '../controls/controls.tsx';
+import { formatCount } from '../format-numbers.ts';
 import { type CaptionText, describeOutage } from './caption.ts';
 import { HerdControls, ShopControls } from './experiment-controls.tsx';
 import { type Experiment, formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
 import { fleetResult, requestSimulation } from './fleet.ts';
 import { formatSettings, LOAD_RANGE, OUTAGE_RANGE, parseSettings, type Settings } from './settings.ts';
-import { formatCount } from './shapes.ts';
 
 /** One tab per experiment, as a pair of view state prefix and label. */
 const TABS = [

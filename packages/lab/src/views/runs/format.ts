@@ -30,7 +30,3 @@ export function formatValue(value: unknown): string {
 export function truncate(text: string, maxLength = MAX_LENGTH): string {
   return text.length <= maxLength ? text : `${text.slice(0, maxLength - 1)}…`;
 }
-
-export function pluralize(count: number, noun: string): string {
-  return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
-}

@@ -21,7 +21,8 @@ import {
 import { printableText } from '@polder/core/clocks';
 import { replaceUnquoted } from '../../run/replace-unquoted.ts';
 import { capitalize } from '../capitalize.ts';
-import { formatOperation, formatValue, pluralize } from './format.ts';
+import { pluralize } from '../format-numbers.ts';
+import { formatOperation, formatValue } from './format.ts';
 import type { Finding, Step } from './opened-file.ts';
 
 /**

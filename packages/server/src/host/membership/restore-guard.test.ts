@@ -8,7 +8,7 @@ const BACKUP = 77;
 afterEach(() => void vi.restoreAllMocks());
 
 function createGuard(backupId: number, lastIndex: number, peerBackupIds: number[]) {
-  const greetingOf = (id: number) => ({ clusterId: 0, backupId: peerBackupIds[id - 2] });
+  const greetingOf = (id: number) => ({ clusterId: 0, backupId: peerBackupIds[id - 2] ?? NO_BACKUP });
   const options = { members: [1, 2, 3].map((id) => ({ id })), self: { id: 1 }, logger: { warn() {} } };
   const host = { options, admission: { greetingOf }, status: () => ({ lastIndex }), onStopped: vi.fn() };
   const guard = new RestoreGuard(host as never, backupId);

@@ -1,3 +1,4 @@
+import { isObject } from '../../../base/is-object.ts';
 import { formatValue, quoteKey, toMapKey } from '../recorded.ts';
 
 /** A key whose value differs between replicas. */
@@ -68,8 +69,4 @@ function describeChanges(missing: readonly unknown[], extra: readonly unknown[])
 function subtract(items: readonly unknown[], others: readonly unknown[]): unknown[] {
   const otherKeys = new Set(others.map(toMapKey));
   return items.filter((item) => !otherKeys.has(toMapKey(item)));
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

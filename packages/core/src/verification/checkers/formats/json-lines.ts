@@ -1,6 +1,7 @@
 import { checkArgument } from '../../../base/argument-checks.ts';
 import { decodeText } from '../../../base/decode-text.ts';
 import { toApproximateNumber } from '../../../base/exact-json.ts';
+import { isObject } from '../../../base/is-object.ts';
 import { TEXT_OR_BYTES } from '../arguments.ts';
 import { checkEvent, type HistoryEvent } from '../history.ts';
 import { EventCollector, isNemesis, unquoteNumber } from './events.ts';
@@ -25,7 +26,7 @@ export function parseJsonLines(text: string): RecordedHistory {
   const collector = new EventCollector();
   let isFromMaelstrom = false;
   for (const { value, line } of parseJsonValues(stripHeaderAndFooter(text, /^[ \t]*[[{]/m, collector))) {
-    if (!isObject(value)) {
+    if (!isParsedObject(value)) {
       checkEvent(value, 0, () => `line ${line}`);
       continue;
     }
@@ -77,6 +78,6 @@ function parseTimestamp(time: unknown): unknown {
   return Number.isNaN(milliseconds) ? time : milliseconds;
 }
 
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) && !JSON.isRawJSON(value);
+function isParsedObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return isObject(value) && !JSON.isRawJSON(value);
 }

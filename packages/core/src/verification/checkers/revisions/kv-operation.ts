@@ -4,6 +4,7 @@
  * event contains the response.
  * Keys and values are strings. Bytes need an order-preserving encoding, such as hexadecimal.
  */
+import { isObject } from '../../../base/is-object.ts';
 export interface PutRequest {
   readonly key: string;
   readonly value: string;
@@ -83,7 +84,7 @@ export const KV_FUNCTIONS: readonly string[] = ['put', 'range', 'deleteRange', '
  * appended to a location such as "line 3". `depth` is the current nesting depth.
  */
 export function validateRequest(f: string, value: unknown, depth = 0): string | null {
-  if (!isRecord(value)) return `is a ${f} without its request: expected an object`;
+  if (!isObject(value)) return `is a ${f} without its request: expected an object`;
   switch (f) {
     case 'put':
       return requireString(value, 'key', f) ?? requireString(value, 'value', f);
@@ -100,13 +101,13 @@ export function validateRequest(f: string, value: unknown, depth = 0): string | 
 
 /** Validates a response. It must have enough fields to show whether the request wrote anything. */
 export function validateResponse(f: string, request: unknown, value: unknown): string | null {
-  if (!isRecord(value)) return `answers a ${f} without an object: expected at least {revision}`;
+  if (!isObject(value)) return `answers a ${f} without an object: expected at least {revision}`;
   if (!isRevision(value['revision'])) return `answers a ${f} without its revision: record the revision of the store`;
   return validateResponseLists(value, 0) ?? validateEffect(f, request, value);
 }
 
 function validateEffect(f: string, request: unknown, value: unknown): string | null {
-  if (!isRecord(value) || !isRecord(request)) return `answers a ${f} without an object`;
+  if (!isObject(value) || !isObject(request)) return `answers a ${f} without an object`;
   if (f === 'deleteRange' && !isRevision(value['deleted']))
     return 'answers a deleteRange without "deleted": record the number of deleted keys';
   if (f !== 'txn') return null;
@@ -114,7 +115,7 @@ function validateEffect(f: string, request: unknown, value: unknown): string | n
   const branch = getList(request, value['succeeded'] ? 'success' : 'failure');
   const responses = getList(value, 'responses');
   for (const [i, operation] of branch.entries()) {
-    const nestedFunction = isRecord(operation) ? operation['f'] : undefined;
+    const nestedFunction = isObject(operation) ? operation['f'] : undefined;
     if (nestedFunction !== 'deleteRange' && nestedFunction !== 'txn') continue;
     if (responses.length !== branch.length) return 'answers a txn without a response for each operation of its branch';
     const problem = validateEffect(nestedFunction, operation, responses[i]);
@@ -142,7 +143,7 @@ function validateTxn(value: Record<string, unknown>, depth: number): string | nu
   if (depth > MAX_DEPTH) return `is a txn nested more than ${MAX_DEPTH} deep`;
   for (const compare of getList(value, 'compare')) {
     const isValid =
-      isRecord(compare) &&
+      isObject(compare) &&
       typeof compare['key'] === 'string' &&
       TARGETS.includes(compare['target']) &&
       RESULTS.includes(compare['result']) &&
@@ -153,7 +154,7 @@ function validateTxn(value: Record<string, unknown>, depth: number): string | nu
     if (!Array.isArray(value[listName])) return `is a txn without its list "${listName}"`;
   }
   for (const operation of [...getList(value, 'success'), ...getList(value, 'failure')]) {
-    if (!isRecord(operation) || typeof operation['f'] !== 'string') return 'has an operation in its txn without f';
+    if (!isObject(operation) || typeof operation['f'] !== 'string') return 'has an operation in its txn without f';
     const problem = validateRequest(operation['f'], operation, depth + 1);
     if (problem !== null) return problem;
   }
@@ -166,10 +167,10 @@ function validateResponseLists(value: Record<string, unknown>, depth: number): s
     if (value[list] !== undefined && !Array.isArray(value[list])) return `has a response whose "${list}" is not a list`;
   }
   for (const kv of getList(value, 'kvs')) {
-    if (!isRecord(kv) || typeof kv['key'] !== 'string') return 'has a response in which an entry of "kvs" has no key';
+    if (!isObject(kv) || typeof kv['key'] !== 'string') return 'has a response in which an entry of "kvs" has no key';
   }
   for (const response of getList(value, 'responses')) {
-    if (!isRecord(response)) return 'has a nested response that is not an object';
+    if (!isObject(response)) return 'has a nested response that is not an object';
     const problem = validateResponseLists(response, depth + 1);
     if (problem !== null) return problem;
   }
@@ -188,10 +189,6 @@ function checkOptional(value: Record<string, unknown>, name: string, type: strin
 function getList(value: Record<string, unknown>, name: string): readonly unknown[] {
   const list = value[name];
   return Array.isArray(list) ? list : [];
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function isRevision(value: unknown): value is number {

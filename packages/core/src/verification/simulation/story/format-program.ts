@@ -3,17 +3,12 @@
  * source lines that caused them. Program actions are events of type `did`, and the action itself is in their `deed`
  * field.
  */
+
+import { formatList } from '../../../base/format-list.ts';
 import { formatDuration, formatMilliseconds, plural, toPrintable } from '../../checkers/drawing/describe.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Json } from '../protocol.ts';
-import {
-  capitalize,
-  describeChanges,
-  formatList,
-  formatOperation,
-  formatProtocolSteps,
-  type StoryMoment,
-} from './format.ts';
+import { capitalize, describeChanges, formatOperation, formatProtocolSteps, type StoryMoment } from './format.ts';
 import { hasProgramActions } from './program-slice.ts';
 import { isFaultStep, type StoryEvent, type StoryStep } from './step.ts';
 

@@ -1,4 +1,7 @@
 /** Formats a story (the step-by-step report of a failed run) as English sentences. */
+
+import { formatList } from '../../../base/format-list.ts';
+import { isObject } from '../../../base/is-object.ts';
 import { formatDuration, labelOperation, toPrintable, truncate } from '../../checkers/drawing/describe.ts';
 import { describeViolation } from '../errors.ts';
 import { describeFault, type Fault } from '../faults/index.ts';
@@ -229,10 +232,6 @@ function isEmpty(value: Json): boolean {
   return value === null || (typeof value === 'object' && Object.keys(value).length === 0);
 }
 
-function isObject(value: Json): value is { readonly [name: string]: Json } {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
 /** Drops the empty fields, which usually make up most of a newly created object. */
 function omitEmptyFields(value: { readonly [name: string]: Json }): Json {
   return Object.fromEntries(
@@ -250,11 +249,6 @@ export function formatValue(value: Json): string {
     : Object.entries(value).map(([name, part]) => `${toPrintable(name)}: ${formatValue(part)}`);
   if (parts.length === 0) return 'nothing';
   return truncate(isList ? `[${parts.join(', ')}]` : `{${parts.join(', ')}}`, MAX_VALUE_COLUMNS);
-}
-
-/** Joins the parts as `a, b and c`. */
-export function formatList(parts: readonly string[]): string {
-  return parts.length < 2 ? parts.join('') : `${parts.slice(0, -1).join(', ')} and ${parts.at(-1)}`;
 }
 
 export function formatMembers(members: readonly number[]): string {

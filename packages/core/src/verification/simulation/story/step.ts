@@ -1,5 +1,6 @@
 /** The types that make up a story: the step-by-step report of a failed run. */
 
+import { isObject } from '../../../base/is-object.ts';
 import type { Fault } from '../faults/index.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Completion, Json } from '../protocol.ts';
@@ -135,8 +136,6 @@ export function isFaultStep({ event }: StoryStep): boolean {
   return event.deed.type === 'responseFault' || (event.deed.type === 'recipe' && event.deed.isFault === true);
 }
 
-type Fields = { readonly [name: string]: Json };
-
 /** Returns the leaf fields that differ between two states. Arrays are compared as a whole. */
 export function diffStates(before: Json, after: Json, field = ''): StateChange[] {
   if (!isObject(before) || !isObject(after)) {
@@ -146,8 +145,4 @@ export function diffStates(before: Json, after: Json, field = ''): StateChange[]
   return names.flatMap((name) =>
     diffStates(before[name] ?? null, after[name] ?? null, field === '' ? name : `${field}.${name}`),
   );
-}
-
-function isObject(value: Json): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
