@@ -16,11 +16,15 @@ function compileJsx(path: string): string {
   return `${code}\n//# sourceMappingURL=data:application/json;base64,${Buffer.from(JSON.stringify(map)).toString('base64')}`;
 }
 
+/** A built release (see `releases.ts`) must keep its own packages. */
+const isInRelease = (url = ''): boolean => url.includes('/.cache/releases/');
+
 registerHooks({
   resolve(specifier, context, next) {
     // Only `import` is redirected. `require.resolve` still finds the build, because tests use it to locate programs
     // that they spawn.
-    const source = context.conditions.includes('import') ? sourceOf(specifier) : null;
+    const isRedirected = context.conditions.includes('import') && !isInRelease(context.parentURL);
+    const source = isRedirected ? sourceOf(specifier) : null;
     return next(source?.href ?? specifier, context);
   },
   load(url, context, next) {
