@@ -3,7 +3,9 @@
  * format. Results are cross-checked first, and consumed during measurement to prevent dead-code elimination. Neither
  * npm library distinguishes equal from concurrent clocks: `compare` returns 0 for both.
  */
-import { decodeVectorClock, encodeVectorClock, VectorClock } from '@polder/core/clocks';
+
+import { VectorClock } from '@polder/core/clocks';
+import { decodeVectorClock, encodeVectorClock } from '@polder/core/clocks/internal';
 import * as vclock from '@thi.ng/vclock';
 import vectorclock from 'vectorclock';
 import { formatInteger, formatQuotient, markdownTable } from './markdown.ts';

@@ -1,6 +1,7 @@
 /** Measures, over many trials, how long a simulated five-member cluster stays leaderless after its leader crashes. */
-import { assert, type RaftRules, type RaftTiming, utf8 } from '@polder/core';
-import { NORMAL_NETWORK, RandomStreams, SimulatedCluster } from '@polder/core/simulation';
+import { assert, type RaftRules, type RaftTiming, utf8 } from '@polder/core/internal';
+import { RandomStreams, SimulatedCluster } from '@polder/core/simulation';
+import { NORMAL_NETWORK } from '@polder/core/simulation/internal';
 
 export type NetworkConditions = Parameters<SimulatedCluster['setNetworkConditions']>[0];
 type Filter = Exclude<SimulatedCluster['filter'], null>;

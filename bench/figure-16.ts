@@ -10,8 +10,8 @@
  * messages. Heartbeats need no disk write, so they stay fast.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { RAFT_RULES } from '@polder/core';
-import { NORMAL_NETWORK } from '@polder/core/simulation';
+import { RAFT_RULES } from '@polder/core/internal';
+import { NORMAL_NETWORK } from '@polder/core/simulation/internal';
 import { type CumulativeChart, drawCumulativeChart, type Line, type Panel } from './charts/cumulative-chart.ts';
 import {
   type Downtimes,

@@ -2,7 +2,9 @@
  * Compares the published results of Probabilistically Bounded Staleness (Bailis et al., VLDB 2012, tables 3 and 4) with
  * Polder's Monte Carlo simulation of the same model. This checks accuracy, not speed.
  */
-import { type Latency, missProbability, type WarsReplica, WarsTrials, withinVersions } from '@polder/core/simulation';
+
+import { missProbability, type WarsReplica } from '@polder/core/protocols/internal';
+import { type Latency, WarsTrials, withinVersions } from '@polder/core/simulation';
 
 const TRIALS = 500_000;
 const QUICK_TRIALS = 100_000;

@@ -22,16 +22,22 @@ interface SeedRunner {
 const [, , checkout = '', benchmarkName] = process.argv;
 const require = createRequire(join(checkout, 'package.json'));
 const core: typeof import('@polder/core/simulation') = require('@polder/core/simulation');
-const { generalRaft, milliseconds, raft, Simulation, seconds } = core;
+// An older checkout has these scenarios in its public entry point.
+const scenarios: typeof import('@polder/core/protocols/internal') = {
+  ...core,
+  ...('generalRaft' in core ? {} : require('@polder/core/protocols/internal')),
+};
+const { generalRaft } = scenarios;
+const { milliseconds, raft, Simulation, seconds } = core;
 
 const MEMBERS = 5;
 
 /** The benchmarks by name. Each `general…` function creates the default fault scenario of its protocol. */
 const RUNNERS = {
   raft: generalRaft,
-  paxos: core.generalPaxos,
-  pbft: core.generalPbft,
-  registers: core.generalRegisters,
+  paxos: scenarios.generalPaxos,
+  pbft: scenarios.generalPbft,
+  registers: scenarios.generalRegisters,
   production: createProductionRunner,
   idle: createIdleRunner,
 } satisfies Record<string, () => SeedRunner>;

@@ -1,4 +1,4 @@
-// Post-processes dist/: adds CommonJS declarations, the Node version check, and legacy entry points.
+// Post-processes dist/: adds CommonJS declarations and the Node version check.
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -45,12 +45,4 @@ function addNodeCheck(folder) {
 for (const name of ['core', 'resilience', 'client', 'server', 'testing']) {
   addCommonJsDeclarations(join(packages, name));
   addNodeCheck(join(packages, name));
-}
-
-// Keep these entry points available at their paths from the first release, because users' bundler and test configs may
-// refer to those paths.
-for (const [name, source] of Object.entries({ checkers: 'checkers/', explore: 'explore/', simulation: '' })) {
-  const folder = join(packages, 'core', 'dist', name);
-  mkdirSync(folder, { recursive: true });
-  writeFileSync(join(folder, 'index.js'), `export * from '../verification/${source}index.js';\n`);
 }

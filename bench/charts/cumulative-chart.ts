@@ -1,5 +1,5 @@
 /** Draws cumulative distributions of durations as SVG: one line per series of trials, one panel per comparison. */
-import { escapeMarkup } from '@polder/core/clocks';
+import { escapeMarkup } from '@polder/core/clocks/internal';
 import { formatDuration, type LogScale, positionPx, ticksMs } from './log-scale.ts';
 
 export interface Line {

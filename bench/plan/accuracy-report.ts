@@ -1,6 +1,6 @@
 /** Compares measurements of a real cluster with the predictions of `polder plan`. */
 
-import type { PlanReport } from '@polder/core/simulation';
+import type { PlanReport } from '@polder/core/protocols/internal';
 import { quantile } from '../statistics.ts';
 import { type Calibration, estimateDiskMs } from './calibration.ts';
 

@@ -3,8 +3,9 @@
  * and one client.
  */
 
-import { REGISTER_TIMING } from '@polder/core/registers';
-import { type Latency, Plan, type PlanReport } from '@polder/core/simulation';
+import { Plan, type PlanReport } from '@polder/core/protocols/internal';
+import { REGISTER_TIMING } from '@polder/core/registers/internal';
+import type { Latency } from '@polder/core/simulation';
 import { quantile } from '../statistics.ts';
 import { type Calibration, estimateDiskMs, linkName } from './calibration.ts';
 

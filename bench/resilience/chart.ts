@@ -1,5 +1,5 @@
 /** Draws small SVG line charts that are readable on both light and dark pages. */
-import { escapeMarkup } from '@polder/core/clocks';
+import { escapeMarkup } from '@polder/core/clocks/internal';
 
 export interface Line {
   readonly name: string;

@@ -12,7 +12,7 @@ import {
   type FleetSample,
   simulateContention,
   simulateFleet,
-} from '@polder/resilience/fleet';
+} from '@polder/resilience/fleet/internal';
 import { compareSemantics, formatSemantics } from '../semantics/run.ts';
 import { type Chart, drawCharts } from './chart.ts';
 import { formatOutages, measureOutages } from './outages.ts';

@@ -2,8 +2,9 @@
  * Checks that the simulator's reference pages list every protocol and every option, and that the documented defaults
  * match the source.
  */
+
+import { SEARCHES } from '@polder/core/protocols/internal';
 import * as simulation from '@polder/core/simulation';
-import { SEARCHES } from '@polder/core/simulation';
 import { readRepoFile } from '@polder/test-support/tree';
 import * as testing from '@polder/testing';
 import { expect, test } from 'vitest';

@@ -2,7 +2,7 @@
  * Checks the model checker against published state counts of fully explored models. IDs in titles refer to
  * verification/explore/SPEC.md.
  */
-import { explore, type Model } from '@polder/core/explore';
+import { explore, type Model } from '@polder/core/protocols/internal';
 import { describe, expect, test } from 'vitest';
 import { paxos } from './paxos.ts';
 import { registerSystem } from './register-system.ts';

@@ -6,7 +6,7 @@
  * A state consists of the actors, the messages in flight and the history. A message is not delivered if its receiver
  * would ignore it.
  */
-import type { Model } from '@polder/core/explore';
+import type { Model } from '@polder/core/protocols/internal';
 
 export type RegisterMessage<Internal> =
   | { readonly type: 'put'; readonly request: number; readonly value: string }

@@ -3,7 +3,7 @@
  * TwoPhase. There is one transaction manager. Resource managers prepare or abort spontaneously, and messages are never
  * removed from the network.
  */
-import type { Model } from '@polder/core/explore';
+import type { Model } from '@polder/core/protocols/internal';
 
 type ManagerState = 'working' | 'prepared' | 'committed' | 'aborted';
 

@@ -10,7 +10,7 @@ const [, sample, sampleOutput] = /```js\n.*?^import.*?\n(.*?)```.*?```text\n(.*?
 const IMPORTS = `
 import { mkdtempSync } from 'node:fs';
 import { ClientError, connect, inProcess } from '@polder/client';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import { startCluster, startMember } from '@polder/server';
 import { replicatedSqlite } from '@polder/server/sqlite';`;
 

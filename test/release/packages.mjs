@@ -17,10 +17,10 @@ const TIMEOUT_MS = 480_000;
 
 /** `@polder/core` must compile without Node or DOM types. */
 const coreTypes = `
-import * as core from '@polder/core';
+import * as core from '@polder/core/internal';
 import { checkLinearizable, parseHistory, type HistoryEvent, type Verdict } from '@polder/core/checkers';
 import { VectorClock, type Causality } from '@polder/core/clocks';
-import { KvStateMachine, encodeKvRequest, type KvRequest } from '@polder/core/kv';
+import { KvStateMachine, encodeKvRequest, type KvRequest } from '@polder/core/kv/internal';
 import * as simulation from '@polder/core/simulation';
 
 const request: KvRequest = { type: 'compact', revision: 1, physical: false };
@@ -34,7 +34,8 @@ export { core, simulation };
 `;
 
 const serverTypes = `
-import { startMember, type Member, type MemberConfig } from '@polder/server';
+import { startMember, type Member } from '@polder/server';
+import type { MemberConfig } from '@polder/server/internal';
 
 export const start: (config: MemberConfig) => Promise<Member> = startMember;
 export const standalone: Promise<Member> = startMember();
@@ -80,8 +81,8 @@ export const wrong = (node: Node) => node.sleep('1s');
  */
 const resilienceTypes = `
 import { breaker, bulkhead, fallback, isResilienceError, pipeline, retry, timeout, type Outcome } from '@polder/resilience';
-import { BreakerCore } from '@polder/resilience/cores';
-import { simulateFleet } from '@polder/resilience/fleet';
+import { BreakerCore } from '@polder/resilience/cores/internal';
+import { simulateFleet } from '@polder/resilience/fleet/internal';
 import { prometheusText } from '@polder/resilience/prometheus';
 import { VirtualPlatform } from '@polder/resilience/testing';
 
@@ -101,7 +102,7 @@ export { BreakerCore, isResilienceError, prometheusText, simulateFleet, VirtualP
 
 const commonJsScript = `
 import { VectorClock } from '@polder/core/clocks';
-import { KvStateMachine } from '@polder/core/kv';
+import { KvStateMachine } from '@polder/core/kv/internal';
 import { connect } from '@polder/client';
 import { pipeline, retry } from '@polder/resilience';
 import { VirtualPlatform } from '@polder/resilience/testing';
@@ -119,7 +120,7 @@ console.log('CommonJS: ok', typeof revision === typeof wrong);
 
 const resilienceScript = `
 import { breaker, bulkhead, pipeline, retry, timeout } from '@polder/resilience';
-import { simulateContention } from '@polder/resilience/fleet';
+import { simulateContention } from '@polder/resilience/fleet/internal';
 import { VirtualPlatform } from '@polder/resilience/testing';
 
 const users = pipeline('users', timeout('1s'), retry({ baseDelay: 1 }), breaker({ consecutiveFailures: 9 }), bulkhead(5));
@@ -166,10 +167,10 @@ console.log('polder up: ok');
 `;
 
 const coreAndServerScript = `
-import * as core from '@polder/core';
+import * as core from '@polder/core/internal';
 import { checkLinearizable, parseHistory } from '@polder/core/checkers';
 import { VectorClock } from '@polder/core/clocks';
-import { KvStateMachine } from '@polder/core/kv';
+import { KvStateMachine } from '@polder/core/kv/internal';
 import * as simulation from '@polder/core/simulation';
 import { connect } from '@polder/client';
 import { startMember } from '@polder/server';

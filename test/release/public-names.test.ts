@@ -1,49 +1,78 @@
-/** Compares the names that the built packages export with `public-names/`. After a deliberate change: `npm run commands`. */
-import { readdirSync, readFileSync } from 'node:fs';
-import { dirname, join, sep } from 'node:path';
-import { readRepoFile, root } from '@polder/test-support/tree';
+/** A name is public only if a user's page shows it, or if the signature of such a name needs it. Reads the build. */
+import { globSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { listRepositoryPaths, readRepoFile, root } from '@polder/test-support/tree';
 import { parseSync } from 'rolldown/utils';
 import { expect, test } from 'vitest';
 
-/** Returns each public entry point of a package, with the path of its declarations. */
-function listEntryPoints(name: string): Map<string, string> {
-  const folder = join(root, 'packages', name);
-  const entryPoints = new Map<string, string>();
-  for (const [subpath, target] of Object.entries(JSON.parse(readRepoFile(`packages/${name}/package.json`)).exports)) {
-    if (subpath.endsWith('/internal') || typeof target === 'string') continue;
-    const path = join(folder, target.default.replace(/\.js$/, '.d.ts'));
-    const modules = subpath.endsWith('*') ? listModules(dirname(path)) : [''];
-    for (const each of modules)
-      entryPoints.set(`@polder/${name}${subpath.slice(1).replace('*', each)}`, path.replace('*', each));
-  }
-  return entryPoints;
-}
+const PACKAGES = ['core', 'resilience', 'client', 'server', 'testing'];
+const MAX_PUBLIC_NAMES = 800;
+const USER_PAGE =
+  /^(README\.md|docs\/(?!internals\/).*\.md|packages\/[^/]+\/README\.md|packages\/core\/src\/.*README\.md)$/;
 
-function listModules(folder: string): string[] {
-  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.d.ts'));
-  return files.map((file) => file.slice(0, -'.d.ts'.length).replaceAll(sep, '/'));
-}
+const listWords = (text: string): string[] => text.match(/\w+/g) ?? [];
+const parse = (path: string) => parseSync(path, readFileSync(path, 'utf8'));
 
-/** Returns the values and types that a declaration file exports. */
-function listExports(path: string): string[] {
-  const { module, errors } = parseSync(path, readFileSync(path, 'utf8'));
-  expect(errors).toEqual([]);
-  return module.staticExports
-    .flatMap(({ entries }) => entries)
-    .flatMap(({ exportName, moduleRequest }) => {
-      if (exportName.kind !== 'None') return [exportName.name ?? 'default'];
-      const specifier = moduleRequest.value;
-      if (specifier.startsWith('.')) return listExports(join(dirname(path), specifier.replace(/\.[jt]s$/, '.d.ts')));
-      return listExports(listEntryPoints(specifier.split('/')[1]).get(specifier));
-    });
-}
-
-test.each(['core', 'resilience', 'client', 'server', 'testing'])(
-  '@polder/%s exports the listed names',
-  async (name) => {
-    const lines = [...listEntryPoints(name)].flatMap(([specifier, path]) =>
-      listExports(path).map((each) => `${specifier} ${each}\n`),
+/** Returns the words in the code of the users' pages, and those that the examples import. */
+function listShownWords(): string[] {
+  return listRepositoryPaths().flatMap((path) => {
+    if (USER_PAGE.test(path)) return (readRepoFile(path).match(/```.*?```|`[^`\n]+`/gs) ?? []).flatMap(listWords);
+    if (!/^examples\/.*\.(ts|mjs)$/.test(path)) return [];
+    return (readRepoFile(path).match(/^import [^;]*'@polder\/(?!test-support)(?![^']*internal)/gm) ?? []).flatMap(
+      listWords,
     );
-    await expect([...new Set(lines)].toSorted().join('')).toMatchFileSnapshot(`public-names/${name}.txt`);
-  },
-);
+  });
+}
+
+/** Returns the words in the signatures of all declarations with each name. */
+function readSignatures(): Map<string, string[]> {
+  const signatures = new Map<string, string[]>();
+  const paths = globSync(`packages/{${PACKAGES}}/dist/**/*.d.ts`, { cwd: root }).filter(
+    (path) => !path.includes('commonjs'),
+  );
+  for (const path of paths) {
+    const source = readRepoFile(path);
+    for (const statement of parse(join(root, path)).program.body) {
+      const node = ('declaration' in statement && statement.declaration) || statement;
+      const words = listWords(source.slice(node.start, node.end).replace(/\/\*.*?\*\//gs, ''));
+      for (const declared of 'declarations' in node ? node.declarations : [node]) {
+        const name = 'id' in declared && declared.id !== null && 'name' in declared.id ? declared.id.name : null;
+        if (name !== null) signatures.set(name, [...(signatures.get(name) ?? []), ...words]);
+      }
+    }
+  }
+  return signatures;
+}
+
+function listExports(path: string): string[] {
+  return parse(path)
+    .module.staticExports.flatMap(({ entries }) => entries)
+    .flatMap(
+      ({ exportName, moduleRequest }) =>
+        exportName.name ?? listExports(join(dirname(path), `${moduleRequest?.value}`.replace(/\.[jt]s$/, '.d.ts'))),
+    );
+}
+
+const publicNames = PACKAGES.flatMap((name) => {
+  const exports: Record<string, string | { default: string }> = JSON.parse(
+    readRepoFile(`packages/${name}/package.json`),
+  ).exports;
+  return Object.entries(exports).flatMap(([subpath, target]) => {
+    if (subpath.includes('/internal') || typeof target === 'string') return [];
+    const names = new Set(listExports(join(root, 'packages', name, target.default.replace(/\.js$/, '.d.ts'))));
+    return [...names].map((exported) => ({ entryPoint: `@polder/${name}${subpath.slice(1)}`, name: exported }));
+  });
+});
+
+test('each public name is shown to users, or needed by a signature that is', () => {
+  const shownWords = new Set(listShownWords());
+  const needed = new Set(publicNames.map(({ name }) => name).filter((name) => shownWords.has(name)));
+  const signatures = readSignatures();
+  for (const name of needed) for (const word of signatures.get(name) ?? []) if (/^[A-Z]/.test(word)) needed.add(word);
+  const others = publicNames.filter(({ name }) => !needed.has(name));
+  expect(others.map(({ entryPoint, name }) => `${entryPoint} ${name}`)).toEqual([]);
+});
+
+test(`at most ${MAX_PUBLIC_NAMES} names are public`, () => {
+  expect(publicNames.length).toBeLessThanOrEqual(MAX_PUBLIC_NAMES);
+});

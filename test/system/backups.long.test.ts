@@ -2,14 +2,8 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import {
-  LocalNetwork,
-  restoreMember,
-  restoreReplicated,
-  startMember,
-  startReplicated,
-  startReplicatedOnDisk,
-} from '@polder/server';
+import { LocalNetwork, restoreReplicated, startMember, startReplicated, startReplicatedOnDisk } from '@polder/server';
+import { restoreMember } from '@polder/server/internal';
 import { replicatedSqlite, restoreSqlite } from '@polder/server/sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';

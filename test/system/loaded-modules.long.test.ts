@@ -63,7 +63,6 @@ test('@polder/testing loads the simulator, but none of the protocols', async () 
 test('a program that embeds a member loads no verification code', async () => {
   const sources = await sourcesLoadedBy(`
     import '@polder/client';
-    import '@polder/core';
     import '@polder/server/sqlite';
     import { startMember } from '@polder/server';
     const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });

@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
-import { PolderError } from '@polder/core';
 import { DottedVersionVectorSet, VectorClock } from '@polder/core/clocks';
+import { PolderError } from '@polder/core/internal';
 import { NotLeaderError, OperationError } from '@polder/server';
 import { rolldown } from 'rolldown';
 import { expect, test } from 'vitest';

@@ -1,7 +1,7 @@
 /** The shipped member inside the simulator, as users run it. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { formatStory } from '@polder/core/simulator';
+import { formatStory } from '@polder/core/simulation/internal';
 import { simulatedCluster } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { collectGarbage } from '@polder/test-support/garbage';

@@ -1,7 +1,7 @@
 /** The client's locks, queues and other recipes in the simulator: how faults hit them, and what stories say of them. */
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { formatStory } from '@polder/core/simulator';
+import { formatStory } from '@polder/core/simulation/internal';
 import { simulatedCluster } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { root } from '@polder/test-support/tree';

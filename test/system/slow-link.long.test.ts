@@ -1,7 +1,7 @@
 /** The gRPC client, at a round trip of 1.5 s from a healthy cluster in the simulator. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { LOCAL_LATENCY, NORMAL_NETWORK } from '@polder/core/simulator';
+import { LOCAL_LATENCY, NORMAL_NETWORK } from '@polder/core/simulation/internal';
 import { simulatedCluster } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { root } from '@polder/test-support/tree';

@@ -2,7 +2,7 @@
  * Simulates a year of cluster operations on the hosts of `year.long.test.ts`: three members and two spares. It runs the
  * commands from the docs. The cluster starts on the first release, which is built in `versions/8eb0bdf`.
  */
-import { KvStateMachine } from '@polder/core';
+import { KvStateMachine } from '@polder/core/internal';
 import { FIRST_RELEASE } from '@polder/test-support/releases';
 import { readDocSteps, type Shell, startHosts } from './hosts.test-support.ts';
 

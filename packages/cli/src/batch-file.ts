@@ -4,7 +4,7 @@
  */
 import { statSync } from 'node:fs';
 import { delimiter, extname, resolve, win32 } from 'node:path';
-import { PolderError } from '@polder/core/base';
+import { PolderError } from '@polder/core/base/internal';
 
 const BATCH_EXTENSION = /\.(?:bat|cmd)$/i;
 /** The extensions that Windows tries for a command, in the default order of PATHEXT. */

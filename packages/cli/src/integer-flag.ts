@@ -1,4 +1,4 @@
-import { parseDuration } from '@polder/resilience/duration';
+import { parseDuration } from '@polder/resilience/duration/internal';
 import { InvalidArgumentError } from 'commander';
 
 /** Returns a parser for a flag that accepts only digits, within these bounds. */

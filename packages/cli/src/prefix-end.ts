@@ -1,4 +1,4 @@
-import { prefixRangeEnd } from '@polder/client/etcd';
+import { prefixRangeEnd } from '@polder/client/internal/operations';
 
 /** Returns the end of a prefix's range in an etcd request, where a zero byte means no upper bound. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {

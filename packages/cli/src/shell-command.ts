@@ -3,4 +3,4 @@ export function polderCommand(): string {
   return (process.env['npm_command'] ?? '') === '' ? 'polder' : 'npx polder';
 }
 
-export { shellQuote } from '@polder/client/membership';
+export { shellQuote } from '@polder/client/internal/membership';

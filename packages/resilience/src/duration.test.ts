@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { parseDuration } from './duration.ts';
+import { parseDuration } from './base/duration.ts';
 import { retry } from './index.ts';
 
 test.each([

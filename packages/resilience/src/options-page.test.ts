@@ -17,7 +17,6 @@ import { THROTTLE_DEFAULTS } from './limits/throttle.ts';
 import { RETRY_DEFAULTS } from './retry/retry.ts';
 import { RETRY_BUDGET_DEFAULTS } from './retry/retry-core.ts';
 import { SERVICE_DEFAULTS } from './service/service.ts';
-import { TELEMETRY_DEFAULTS } from './telemetry/opentelemetry.ts';
 import { TIMEOUT_DEFAULTS } from './timeout/timeout.ts';
 
 const PAGE = 'docs/reference/resilience.md';
@@ -38,7 +37,7 @@ const POLICIES: readonly (readonly [name: string, file: string, interfaceName: s
   ['hedge', 'hedge/hedge', 'HedgeOptions', HEDGE_DEFAULTS],
   ['fallback', 'degrade/fallback', 'FallbackOptions', FALLBACK_DEFAULTS],
   ['staleCache', 'degrade/stale-cache', 'StaleCacheOptions', STALE_CACHE_DEFAULTS],
-  ['telemetry', 'telemetry/opentelemetry', 'TelemetryOptions', TELEMETRY_DEFAULTS],
+  ['telemetry', 'telemetry/opentelemetry', 'TelemetryOptions', { tracer: undefined, meter: undefined }],
 ];
 
 interface Option {

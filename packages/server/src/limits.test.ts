@@ -1,5 +1,5 @@
 /** Boundary tests for the limits that bound a member's memory. */
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseLinkRules } from './api/http/faults.ts';
 import { JsonSplitter } from './api/http/gateway/json-objects.ts';

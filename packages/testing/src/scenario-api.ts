@@ -72,4 +72,4 @@ export {
   vacuityWarnings,
   type Workload,
   type WorkloadContext,
-} from '@polder/core/simulator';
+} from '@polder/core/simulation/internal';

@@ -1,10 +1,5 @@
-import {
-  EVENTS_PER_HASH,
-  findDivergentRange,
-  firstDivergence,
-  type SeekableRun,
-  type Step,
-} from '@polder/core/simulation';
+import { firstDivergence, type SeekableRun, type Step } from '@polder/core/simulation';
+import { EVENTS_PER_HASH, findDivergentRange } from '@polder/core/simulation/internal';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { chromiumPath, launch, openPage } from './chromium.ts';

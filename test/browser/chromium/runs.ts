@@ -1,7 +1,8 @@
 /**
  * Simulations that run in both Node and Chromium, from the same sources, so that only the JavaScript engine differs.
  */
-import { generalRaft, type ProtocolTypes, type RunReport, type Scenario, type Step } from '@polder/core/simulation';
+import { generalRaft } from '@polder/core/protocols/internal';
+import type { ProtocolTypes, RunReport, Scenario, Step } from '@polder/core/simulation';
 import { twoPhaseCommit } from '../../../examples/simulation/two-phase-commit.ts';
 
 export type ScenarioName = 'raft' | 'two-phase commit';

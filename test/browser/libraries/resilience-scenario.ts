@@ -4,7 +4,7 @@
  */
 
 import { breaker, bulkhead, isResilienceError, isTransient, pipeline, retry, timeout } from '@polder/resilience';
-import { BROWNOUT, simulateFleet } from '@polder/resilience/fleet';
+import { BROWNOUT, simulateFleet } from '@polder/resilience/fleet/internal';
 
 export interface PageReport {
   readonly retriedCall: { readonly status: number; readonly attempts: number };

@@ -1,6 +1,7 @@
 /** Starts the members of a store on a part's data directories, and reads what they hold. */
 import { join } from 'node:path';
-import { type Member, type MemberEnvironment, restoreMember, startMember } from '@polder/server';
+import { type Member, type MemberEnvironment, startMember } from '@polder/server';
+import { restoreMember } from '@polder/server/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { waitFor } from '@polder/test-support/waiting';

@@ -1,5 +1,5 @@
 /** Injects network faults between a Polder member and its peers. The member must have been started as `breakable`. */
-import type { LinkRule } from '@polder/server';
+import type { LinkRule } from '@polder/server/internal';
 
 const TIMEOUT_MS = 60_000;
 

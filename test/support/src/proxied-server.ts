@@ -1,6 +1,6 @@
 /** One server behind a fault-injecting proxy: Polder in this process, or an etcd process. Both serve the same API. */
 
-import { Permission_Type } from '@polder/client/generated/authpb/auth';
+import { Permission_Type } from '@polder/client/internal/generated/authpb/auth';
 import {
   AuthEnableRequest,
   AuthenticateRequest,
@@ -12,8 +12,8 @@ import {
   AuthUserGrantRoleRequest,
   CompactionRequest,
   LeaseRevokeRequest,
-} from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcClient } from '@polder/client/grpc/client';
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
 import { type Member, type MemberAddresses, startMember } from '@polder/server';
 import { temporaryDirectory } from './directories.ts';
 import { etcdProgram } from './etcd-process.ts';

@@ -1,4 +1,5 @@
-import { GrpcClient, type Member, rpc, startMember } from '@polder/server';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { type Member, rpc, startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { resetLostPassword } from './reset-password.ts';

@@ -1,6 +1,7 @@
 import { statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Member, type MemberConfig, OperationError, resetPassword, startMember } from '@polder/server';
+import { type Member, OperationError, startMember } from '@polder/server';
+import { type MemberConfig, resetPassword } from '@polder/server/internal';
 import type { User } from '../cluster/user.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import type { Terminal } from '../terminal.ts';

@@ -1,7 +1,8 @@
 /** Clients that read and write during faults, and record their history. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdClient } from '@polder/client/etcd';
-import type { HistoryEvent, RevisionChecker } from '@polder/core/checkers';
+import type { HistoryEvent } from '@polder/core/checkers';
+import type { RevisionChecker } from '@polder/core/checkers/internal';
 import { createEtcdClient } from '../cluster/clients.ts';
 import { type CompletedWrite, type OperationOutcome, RecordedClient, Recorder } from './recorded-client.ts';
 import { expectEventually } from './script.ts';

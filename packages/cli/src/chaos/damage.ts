@@ -1,7 +1,7 @@
 /** Damages the files of real members, one member at a time: a majority must keep its data. */
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { isStoreName } from '@polder/server';
+import { isStoreName } from '@polder/server/internal';
 
 /** In a smaller cluster, the undamaged members do not form a quorum. */
 const MIN_MEMBERS = 3;

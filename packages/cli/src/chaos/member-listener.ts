@@ -4,13 +4,13 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createMessage } from '@polder/client/etcd';
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { type Event, Event_EventType as EventType } from '@polder/client/generated/mvccpb/kv';
-import { GrpcClient } from '@polder/client/grpc/client';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import type { ReportedChange } from '@polder/core/checkers';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { type Event, Event_EventType as EventType } from '@polder/client/internal/generated/mvccpb/kv';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import type { ReportedChange } from '@polder/core/checkers/internal';
 import { fetchStatus } from '../cluster/member-http.ts';
+import { createMessage } from '../create-message.ts';
 import { decodeValue } from './recorded-client.ts';
 import type { RevisionLog } from './revision-log.ts';
 

@@ -1,4 +1,5 @@
-import { type Fault, getAffectedMembers } from '@polder/core/simulation';
+import type { Fault } from '@polder/core/simulation';
+import { getAffectedMembers } from '@polder/core/simulation/internal';
 import { expect, test } from 'vitest';
 import { countFaults, type TimedFault } from './fault-script.ts';
 import { generateFaults } from './random-faults.ts';

@@ -6,8 +6,6 @@ import {
   disk,
   FAULTS,
   type Fault,
-  isRepair,
-  type Message,
   memberJoin,
   network,
   type Participant,
@@ -17,6 +15,7 @@ import {
   restartAll,
   scenario,
 } from '@polder/core/simulation';
+import { isRepair, type Message } from '@polder/core/simulation/internal';
 import { endsSpan } from '../simulate/fault-spans.ts';
 import { findDamageBlocker } from './damage.ts';
 import { countFaults, type FaultScript, isRepairStep, type TimedFault } from './fault-script.ts';

@@ -1,7 +1,8 @@
 /** Reads and writes keys, and records each operation with what the client knows about its outcome. */
-import { ClientError, createMessage, type EtcdClient } from '@polder/client/etcd';
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
+import { ClientError, type EtcdClient } from '@polder/client/etcd';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
 import type { HistoryEvent } from '@polder/core/checkers';
+import { createMessage } from '../create-message.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

@@ -1,6 +1,6 @@
 /** Checks the revisions that members report to clients, and logs each report as a line of JSON. */
 import { createWriteStream, type WriteStream } from 'node:fs';
-import { type MemberReport, RevisionChecker } from '@polder/core/checkers';
+import { type MemberReport, RevisionChecker } from '@polder/core/checkers/internal';
 
 /** Limits the number of violations shown, because one bug often causes many. */
 const MAX_VIOLATIONS = 5;

@@ -1,4 +1,4 @@
-import { randomAt, scaleRandom } from '@polder/core';
+import { randomAt, scaleRandom } from '@polder/core/internal';
 
 /**
  * The purpose of a random stream. Each purpose has its own stream, so extra values taken from one stream do not affect

@@ -1,4 +1,5 @@
-import { checkLinearizable, type HistoryEvent, type KvVerdict, type Verdict } from '@polder/core/checkers';
+import { checkLinearizable, type HistoryEvent, type Verdict } from '@polder/core/checkers';
+import type { KvVerdict } from '@polder/core/checkers/internal';
 import { pluralize } from '../format-count.ts';
 
 /** The minimum numbers of successful operations. With fewer, a run is inconclusive. */

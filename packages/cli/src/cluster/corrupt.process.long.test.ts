@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { BYZANTINE_FAULTS } from '@polder/core';
+import { BYZANTINE_FAULTS } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { runProgram } from '../program.ts';

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
-import { type Member, resetPassword, startMember } from '@polder/server';
+import { type Member, startMember } from '@polder/server';
+import { resetPassword } from '@polder/server/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';

@@ -1,5 +1,5 @@
 /** Polder's own HTTP routes on a member's client port: its status, and the faults on its links. */
-import type { ByzantineFault } from '@polder/core';
+import type { ByzantineFault } from '@polder/core/internal';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { createMemberClient } from './clients.ts';
 import { faultInjectionOffMessage, type LocalCluster } from './local-cluster.ts';

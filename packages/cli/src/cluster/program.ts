@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { BYZANTINE_FAULTS, type ByzantineFault } from '@polder/core';
+import { BYZANTINE_FAULTS, type ByzantineFault } from '@polder/core/internal';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { applyPlan, heal, type LinkPlan, parseGroup, planBrokenLink, planPartition } from '../commands/links.ts';
 import { collectStatus, explainMissingLeader, formatStatusJson, formatStatusTable } from '../commands/status.ts';

@@ -2,14 +2,10 @@
  * Handles --first-value, which sets the initial values of a history's objects. Also suggests the flag if it could
  * explain a violation.
  */
-import { PolderError, parseExactJson } from '@polder/core';
-import {
-  checkLinearizable,
-  type HistoryEvent,
-  type InitialValues,
-  inferInitialValues,
-  type Verdict,
-} from '@polder/core/checkers';
+
+import { checkLinearizable, type HistoryEvent, type InitialValues, type Verdict } from '@polder/core/checkers';
+import { inferInitialValues } from '@polder/core/checkers/internal';
+import { PolderError, parseExactJson } from '@polder/core/internal';
 import { InvalidArgumentError } from 'commander';
 import { shellQuote } from '../shell-command.ts';
 

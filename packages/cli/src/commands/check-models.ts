@@ -1,10 +1,5 @@
-import {
-  type CheckOptions,
-  checkLinearizable,
-  findAlternativeModels,
-  type HistoryEvent,
-  type Verdict,
-} from '@polder/core/checkers';
+import { type CheckOptions, checkLinearizable, type HistoryEvent, type Verdict } from '@polder/core/checkers';
+import { findAlternativeModels } from '@polder/core/checkers/internal';
 
 /**
  * Calls `checkLinearizable`. Some histories fit several models, for example read-only histories. Unless all of these

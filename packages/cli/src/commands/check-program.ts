@@ -1,4 +1,4 @@
-import { FORMATS } from '@polder/core/checkers';
+import { FORMATS } from '@polder/core/checkers/internal';
 import { type Command, Option } from 'commander';
 import { withExitCodes } from '../command-help.ts';
 import type { ExitCode } from '../exit-code.ts';

@@ -1,5 +1,5 @@
 /** `polder get`, `put`, `del`, `txn`, `compact` and `member list`, through the etcd API. */
-import type * as rpc from '@polder/client/generated/etcdserverpb/rpc';
+import type * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { callCluster } from '../kv/call-cluster.ts';

@@ -1,6 +1,7 @@
 /** Parses comparisons and operations of a transaction, in etcdctl's syntax. */
-import { createMessage } from '@polder/client/etcd';
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
+
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { createMessage } from '../create-message.ts';
 import { CommandError, usageError } from '../exit-code.ts';
 
 const encoder = new TextEncoder();

@@ -1,5 +1,5 @@
 /** Maelstrom's wire protocol: one JSON message per line. See the protocol page of Maelstrom's documentation. */
-import { isExactNumber, parseExactJson } from '@polder/core';
+import { isExactNumber, parseExactJson } from '@polder/core/internal';
 import { ErrorCode } from '@polder/testing/maelstrom';
 
 export interface Body {

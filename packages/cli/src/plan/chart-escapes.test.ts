@@ -1,4 +1,4 @@
-import type { PlanReport } from '@polder/core/simulation';
+import type { PlanReport } from '@polder/core/protocols/internal';
 import { expect, test } from 'vitest';
 import { drawPlanChart } from './plan-chart.ts';
 

@@ -1,7 +1,7 @@
 /** `polder plan`: predicts latency, staleness and availability of the consistency levels. */
 import { writeFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
-import { Plan, type PlanReport, type PlanSpec } from '@polder/core/simulation';
+import { Plan, type PlanReport, type PlanSpec } from '@polder/core/protocols/internal';
 import type { Command } from 'commander';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';

@@ -2,14 +2,8 @@
  * Compares a plan with the predictions of Probabilistically Bounded Staleness (PBS; Bailis et al., 2012). The PBS model
  * is given the plan's delays. Each request waits either for one member (R = W = 1) or for a majority.
  */
-import {
-  getMemberRegions,
-  type Latency,
-  type PlanSpec,
-  type WarsReplica,
-  WarsTrials,
-  withinVersions,
-} from '@polder/core/simulation';
+import { getMemberRegions, type PlanSpec, type WarsReplica } from '@polder/core/protocols/internal';
+import { type Latency, WarsTrials, withinVersions } from '@polder/core/simulation';
 
 /** The number of trials per pair of regions. `MAX_TOTAL_TRIALS` caps the sum over all pairs. */
 const TRIALS_PER_PAIR = 10_000;

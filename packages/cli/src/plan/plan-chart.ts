@@ -1,7 +1,7 @@
 /** Draws the latency and staleness of each consistency level as a self-contained SVG. */
-import { escapeMarkup } from '@polder/core/clocks';
+import { escapeMarkup } from '@polder/core/clocks/internal';
+import type { PlanReport } from '@polder/core/protocols/internal';
 import type { Level } from '@polder/core/registers';
-import type { PlanReport } from '@polder/core/simulation';
 import { timeToVisibilityUs } from './plan-text.ts';
 
 interface Point {

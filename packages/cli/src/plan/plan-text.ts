@@ -8,7 +8,7 @@ import {
   type PlanReport,
   type PlanSpec,
   STRONG_PROBE_DELAYS_US,
-} from '@polder/core/simulation';
+} from '@polder/core/protocols/internal';
 import { formatCount, pluralize } from '../format-count.ts';
 import { formatTable } from '../terminal.ts';
 import type { PbsComparison } from './pbs-comparison.ts';

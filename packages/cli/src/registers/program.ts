@@ -1,7 +1,7 @@
 /** `polder read`, `write` and `registers`. Registers are separate from the store that `get` and `put` use. */
 import { existsSync, writeFileSync } from 'node:fs';
 import type { RegisterResponse } from '@polder/client/polder';
-import { parseDuration } from '@polder/resilience/duration';
+import { parseDuration } from '@polder/resilience/duration/internal';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { clusterCommand, timeoutOption } from '../cluster/command.ts';

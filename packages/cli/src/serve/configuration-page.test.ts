@@ -3,8 +3,8 @@
  * are private to the server or core package. Each of those packages checks its own defaults in
  * `documented-defaults.test.ts`.
  */
-import type { RaftTiming } from '@polder/core';
-import { MAX_REQUEST_BYTES, MAX_TXN_OPS } from '@polder/core/kv';
+import type { RaftTiming } from '@polder/core/internal';
+import { MAX_REQUEST_BYTES, MAX_TXN_OPS } from '@polder/core/kv/internal';
 import { formatTable } from '@polder/test-support/markdown';
 import { Command, type Option } from 'commander';
 import { expect, test } from 'vitest';

@@ -1,5 +1,5 @@
 /** Parses and checks the list of members from the command line, the environment or a file. */
-import type { MemberConfig } from '@polder/server';
+import type { MemberConfig } from '@polder/server/internal';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { usageError } from '../exit-code.ts';
 

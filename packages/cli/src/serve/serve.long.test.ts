@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { AssertionError, PolderError } from '@polder/core';
+import { AssertionError, PolderError } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, test } from 'vitest';

@@ -1,5 +1,6 @@
-import { AssertionError, PolderError } from '@polder/core';
-import { type Member, type MemberConfig, type MemberEnvironment, optionsToRejoin, startMember } from '@polder/server';
+import { AssertionError, PolderError } from '@polder/core/internal';
+import { type Member, type MemberEnvironment, optionsToRejoin, startMember } from '@polder/server';
+import type { MemberConfig } from '@polder/server/internal';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import { StopRequest } from './stop-request.ts';

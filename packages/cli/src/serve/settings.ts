@@ -1,5 +1,5 @@
 /** The settings of `polder serve`. Flags, variables, fields of the file and the manual's page all derive from here. */
-import { PROTOCOLS } from '@polder/core';
+import { PROTOCOLS } from '@polder/core/internal';
 import { usageError } from '../exit-code.ts';
 import { integerParser } from '../integer-flag.ts';
 import {

@@ -1,5 +1,5 @@
 /** Reads the keys of a member that runs PBFT. */
-import type { MemberConfig } from '@polder/server';
+import type { MemberConfig } from '@polder/server/internal';
 import { usageError } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 

@@ -1,5 +1,5 @@
 /** Converts the TLS settings, which are named as in etcd, to `startMember` options. */
-import type { MemberConfig } from '@polder/server';
+import type { MemberConfig } from '@polder/server/internal';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { TLS_SETTINGS } from './settings.ts';
 

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { generalRaft } from '@polder/core/simulation';
+import { generalRaft } from '@polder/core/protocols/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, expect, test } from 'vitest';
 import { runProgram } from '../program.ts';

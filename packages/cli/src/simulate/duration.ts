@@ -1,5 +1,5 @@
 /** Parses and formats durations. */
-import { parseDuration } from '@polder/resilience/duration';
+import { parseDuration } from '@polder/resilience/duration/internal';
 import { InvalidArgumentError } from 'commander';
 
 const MAX_MS = 30 * 24 * 3_600_000;

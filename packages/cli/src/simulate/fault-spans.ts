@@ -1,13 +1,7 @@
 /** Computes how long each fault lasts: a crash until the restart, a partition until it heals. */
-import type { FaultSpan } from '@polder/core/checkers';
-import {
-  describeFault,
-  FAULTS,
-  type Fault,
-  getAffectedMembers,
-  isRepair,
-  type RunReport,
-} from '@polder/core/simulation';
+import type { FaultSpan } from '@polder/core/checkers/internal';
+import { FAULTS, type Fault, type RunReport } from '@polder/core/simulation';
+import { describeFault, getAffectedMembers, isRepair } from '@polder/core/simulation/internal';
 
 /** A fault that is still in effect. `endedBy` is the type of the fault event that will end it. */
 type OpenSpan = FaultSpan & { readonly endedBy: string };

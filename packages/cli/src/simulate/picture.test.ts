@@ -1,5 +1,6 @@
 import type { HistoryEvent } from '@polder/core/checkers';
-import { type Fault, NORMAL_NETWORK, type StoryStep } from '@polder/core/simulation';
+import type { Fault, StoryStep } from '@polder/core/simulation';
+import { NORMAL_NETWORK } from '@polder/core/simulation/internal';
 import { expect, test } from 'vitest';
 import { computeFaultSpans, faultSymbol } from './fault-spans.ts';
 import { drawRun, formatFrames } from './picture.ts';

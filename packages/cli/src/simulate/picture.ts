@@ -1,18 +1,8 @@
 /** Draws a run: the operations of the clients, and the faults. */
-import {
-  checkLinearizable,
-  type DrawnOperation,
-  drawText,
-  type HistoryDrawing,
-  type HistoryEvent,
-} from '@polder/core/checkers';
-import {
-  formatStory,
-  hasProgramActions,
-  type RunReport,
-  type StoryStep,
-  type TracedFrame,
-} from '@polder/core/simulation';
+import { checkLinearizable, type HistoryEvent } from '@polder/core/checkers';
+import { type DrawnOperation, drawText, type HistoryDrawing } from '@polder/core/checkers/internal';
+import { formatStory, type RunReport, type StoryStep, type TracedFrame } from '@polder/core/simulation';
+import { hasProgramActions } from '@polder/core/simulation/internal';
 import { computeFaultSpans } from './fault-spans.ts';
 
 const MAX_FRAMES_SHOWN = 20;

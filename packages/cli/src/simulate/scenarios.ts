@@ -2,13 +2,8 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import {
-  getSearchScenario,
-  type ProtocolTypes,
-  type Scenario,
-  SEARCHES,
-  type SearchName,
-} from '@polder/core/simulation';
+import { getSearchScenario, SEARCHES, type SearchName } from '@polder/core/protocols/internal';
+import type { ProtocolTypes, Scenario } from '@polder/core/simulation';
 import { messageOf, usageError } from '../exit-code.ts';
 
 export type ScenarioSource =

@@ -9,7 +9,8 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { BUGS, type CampaignReport, formatTrace, generalRaft, parseTrace, Scenario } from '@polder/core/simulation';
+import { BUGS, generalRaft } from '@polder/core/protocols/internal';
+import { type CampaignReport, formatTrace, parseTrace, Scenario } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeAll, expect, test } from 'vitest';
 
@@ -23,8 +24,9 @@ const quotedModuleUrl = (name: string) => JSON.stringify(pathToFileURL(createReq
  * The preamble of the scenario files that these tests write. It imports by absolute URL, so it works in any directory.
  */
 const MODULE_HEADER = `
-  import { RAFT_RULES } from ${quotedModuleUrl('@polder/core')};
-  import { generalRaft, raftSteady, Scenario } from ${quotedModuleUrl('@polder/core/simulation')};
+  import { RAFT_RULES } from ${quotedModuleUrl('@polder/core/internal')};
+  import { generalRaft, raftSteady } from ${quotedModuleUrl('@polder/core/protocols/internal')};
+  import { Scenario } from ${quotedModuleUrl('@polder/core/simulation')};
   const during = (faultPhaseUs, { spec }) => new Scenario({ ...spec, options: { ...spec.options, faultPhaseUs } });
 `;
 

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { writeEtcdFile } from '@polder/server';
+import { writeEtcdFile } from '@polder/server/internal';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { pluralize } from '../format-count.ts';
 import { shellQuote } from '../shell-command.ts';

@@ -1,8 +1,7 @@
 import { stat } from 'node:fs/promises';
-import { PolderError, SnapshotDecoder } from '@polder/core';
-import { KvSnapshotInspector, type KvSnapshotSummary } from '@polder/core/kv';
-import { readBackup } from '@polder/server';
-import { type RegistersSummary, readRegistersSummary } from '@polder/server/internal';
+import { PolderError, SnapshotDecoder } from '@polder/core/internal';
+import { KvSnapshotInspector, type KvSnapshotSummary } from '@polder/core/kv/internal';
+import { type RegistersSummary, readBackup, readRegistersSummary } from '@polder/server/internal';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { pluralize } from '../format-count.ts';
 import { formatTable } from '../terminal.ts';

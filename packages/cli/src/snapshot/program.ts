@@ -1,4 +1,4 @@
-import { PROTOCOLS } from '@polder/core';
+import { PROTOCOLS } from '@polder/core/internal';
 import { type Command, Option } from 'commander';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { clusterCommand, timeoutOption } from '../cluster/command.ts';

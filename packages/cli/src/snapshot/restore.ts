@@ -1,7 +1,7 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core';
-import { restoreMember } from '@polder/server';
+import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core/internal';
+import { restoreMember } from '@polder/server/internal';
 import { CLUSTER_FILE_VERSION, writeClusterFile } from '../cluster/cluster-file.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';

@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs';
-import { spaceTimeSvg, spaceTimeText } from '@polder/core/clocks';
+import { spaceTimeSvg, spaceTimeText } from '@polder/core/clocks/internal';
 import type { Terminal } from '../terminal.ts';
 import { readLog, type TraceOptions } from './trace-file.ts';
 

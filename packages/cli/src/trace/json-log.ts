@@ -1,6 +1,6 @@
 /** Reads the events of an `EventRecorder` that were saved as a JSON array or as JSON Lines. */
 import type { Trace } from '@polder/core/clocks';
-import { logFromJsonValues, parseJsonValues } from '@polder/core/simulation/internal';
+import { logFromJsonValues, parseJsonValues } from '@polder/core/protocols/internal';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 /** Matches a line that begins a JSON object, an array of objects, or an empty array. */

@@ -1,11 +1,5 @@
-import {
-  type EventId,
-  type EventLog,
-  type EventRanges,
-  eventName,
-  printableText,
-  shortestChain,
-} from '@polder/core/clocks';
+import { type EventId, type EventLog, type EventRanges, shortestChain } from '@polder/core/clocks';
+import { eventName, printableText } from '@polder/core/clocks/internal';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { formatTable } from '../terminal.ts';
 import { findEvent, readLog, type TraceOptions } from './trace-file.ts';

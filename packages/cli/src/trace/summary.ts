@@ -1,4 +1,5 @@
-import { countRaces, directCauses, type EventLog, eventName, findRaces, type Trace } from '@polder/core/clocks';
+import { type EventLog, findRaces, type Trace } from '@polder/core/clocks';
+import { countRaces, directCauses, eventName } from '@polder/core/clocks/internal';
 import { ExitCode } from '../exit-code.ts';
 import { pluralize } from '../format-count.ts';
 import { formatTable } from '../terminal.ts';

@@ -1,6 +1,5 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { PolderError } from '@polder/core';
 import {
   type ClockProblem,
   type EventId,
@@ -9,6 +8,7 @@ import {
   type ShiVizPatterns,
   type Trace,
 } from '@polder/core/clocks';
+import { PolderError } from '@polder/core/internal';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { readTextFile, STANDARD_INPUT } from '../files/text-file.ts';
 import { joinLogs } from './joined-logs.ts';

@@ -1,7 +1,7 @@
 /** Writes the configuration file of each member: NAME.json, next to the member's data directory. */
 import { existsSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join, sep } from 'node:path';
-import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core';
+import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core/internal';
 import type { RegistersSettings } from '@polder/server';
 import { type ClusterFile, type MemberEntry, writeAtomically } from '../cluster/cluster-file.ts';
 import { readTextFile } from '../files/text-file.ts';

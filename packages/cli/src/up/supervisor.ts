@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { accessSync, constants, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core';
+import { CRASH_TOLERANT_PROTOCOLS } from '@polder/core/internal';
 import {
   CLUSTER_FILE_VERSION,
   type ClusterFile,

@@ -1,15 +1,8 @@
-import {
-  copyFetchArguments,
-  type FetchArguments,
-  isTransient,
-  type Outcome,
-  type RetryBudget,
-  type Runtime,
-  retry,
-  type TimerHandle,
-} from '@polder/resilience';
+import { isTransient, type Outcome, type RetryBudget, type Runtime, retry, type TimerHandle } from '@polder/resilience';
 import {
   type BalancedRequest,
+  copyFetchArguments,
+  type FetchArguments,
   isSafeMethod,
   isTimeout,
   noteIfUploadFailed,

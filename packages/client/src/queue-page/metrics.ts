@@ -1,6 +1,6 @@
 /** Exports the job counts of queues in Prometheus's text format. */
 
-import { PrometheusWriter } from '@polder/resilience/prometheus';
+import { PrometheusWriter } from '@polder/resilience/prometheus/internal';
 import type { BasicStore } from '../store/types.ts';
 import { unlessAborted } from '../support/deadline.ts';
 import { checkOptions } from '../support/options.ts';

@@ -1,5 +1,6 @@
-import { compareHybridTimes, VectorClock } from '@polder/core/clocks';
-import { encodeToken } from '@polder/core/registers';
+import { VectorClock } from '@polder/core/clocks';
+import { compareHybridTimes } from '@polder/core/clocks/internal';
+import { encodeToken } from '@polder/core/registers/internal';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { mergeTokens } from './token.ts';

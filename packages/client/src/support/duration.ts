@@ -1,4 +1,4 @@
-import { parseDuration } from '@polder/resilience/duration';
+import { parseDuration } from '@polder/resilience/duration/internal';
 import { describeType, misuseError } from './error.ts';
 import { warnOnce } from './warnings.ts';
 

@@ -10,7 +10,7 @@ import {
   Lessor,
   upperBound,
   Watches,
-} from '@polder/core/kv';
+} from '@polder/core/kv/internal';
 import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
 import type { EmbeddedMember, MemberEvent, MemberRequest, MemberResult } from '../store/embedded-member.ts';
 import { bytes } from '../store/operations.ts';

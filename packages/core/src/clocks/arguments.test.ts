@@ -1,6 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { text, utf8 } from '../base/bytes.ts';
+import { countRaces } from './event-log/races.ts';
+import { spaceTimeText } from './event-log/space-time.ts';
+import { compareHybridTimes } from './hybrid-clock.ts';
 import * as clocks from './index.ts';
+import { decodeVectorClock, parseVectorClock } from './vector-clock-codec.ts';
 
 const { DottedVersionVectorSet, EventLog, EventRecorder, HybridClock, LamportClock, VectorClock } = clocks;
 
@@ -35,13 +39,13 @@ describe('an invalid argument is rejected with a usage example', () => {
     ['merge takes one clock', () => Reflect.apply(clock.merge.bind(clock), null, [clock, clock])],
     ['other must be a VectorClock, but is an object', () => clock.merge(untyped({ a: 1 }))],
     ['other must be a VectorClock, but is missing', () => clock.compare(untyped())],
-    ['json must be a string', () => clocks.parseVectorClock(untyped({ a: 1 }))],
-    ['bytes must be a Uint8Array', () => clocks.decodeVectorClock(untyped('a'))],
+    ['json must be a string', () => parseVectorClock(untyped({ a: 1 }))],
+    ['bytes must be a Uint8Array', () => decodeVectorClock(untyped('a'))],
     ['time must be a whole number', () => new LamportClock(untyped('a'))],
     ['options must be an object with maxDriftMs', () => new HybridClock(untyped())],
     ['physicalMs must be a whole number', () => hybrid.send(untyped())],
     ['remote must be a hybrid time', () => hybrid.receive(untyped(hybrid.send(1)), 1)],
-    ['each time must be a hybrid time', () => clocks.compareHybridTimes(untyped(1), untyped(2))],
+    ['each time must be a hybrid time', () => compareHybridTimes(untyped(1), untyped(2))],
     ['context must be a VectorClock', () => set.update(untyped('a'), 'a', 1)],
     ['other must be a DottedVersionVectorSet', () => set.sync(untyped(clock))],
     ['options must be an object with process and sink', () => new EventRecorder(untyped('alice'))],
@@ -57,7 +61,7 @@ describe('an invalid argument is rejected with a usage example', () => {
     ['no event of alice with the clock {"alice":2}', () => log.past({ ...sent, clock: clock.tick('alice') })],
     ['no event of alice with the clock {"alice":1,"bob":1}', () => log.past({ ...sent, clock: clock.tick('bob') })],
     ['sequence must be a whole number', () => log.find('alice', untyped())],
-    ['log must be an EventLog', () => clocks.countRaces(untyped(clocks.buildEventLog(events)))],
+    ['log must be an EventLog', () => countRaces(untyped(clocks.buildEventLog(events)))],
     ['headers must be a plain object', () => clocks.injectClock(clock, untyped(new Map()))],
     ['clock must be a VectorClock', () => clocks.injectClock(untyped({}), untyped(clock))],
     ['headers must be a plain object, but is missing', () => clocks.extractClock(untyped())],
@@ -88,7 +92,7 @@ it('log queries accept a recorded event as well as its id', () => {
   expect([...log.concurrent(sent).events()]).toEqual([1]);
   expect([log.compare(sent, 0), log.compare(sent, received)]).toEqual(['equal', 'before']);
   expect(clocks.shortestChain(log, sent, received)).toEqual([0, 2]);
-  expect(clocks.spaceTimeText(log)).toBe(clocks.spaceTimeText(log, 3));
+  expect(spaceTimeText(log)).toBe(spaceTimeText(log, 3));
 });
 
 it('EventLog.from throws if an event is missing', () => {

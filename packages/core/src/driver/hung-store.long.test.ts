@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { defined } from '../base/assert.ts';
 import { utf8 } from '../base/bytes.ts';
-import { encodeKvRequest, KvStateMachine } from '../kv/index.ts';
+import { encodeKvRequest } from '../kv/codec.ts';
+import { KvStateMachine } from '../kv/state-machine.ts';
 import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
 import type { DiskOperation } from '../world/world.ts';
 import { protocolOf } from './protocols.ts';

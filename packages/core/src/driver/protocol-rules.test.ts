@@ -6,7 +6,7 @@ import { expect, test, vi } from 'vitest';
 import { PAXOS_RULES } from '../consensus/paxos/index.ts';
 import { PBFT_RULES } from '../consensus/pbft/index.ts';
 import { RAFT_RULES } from '../consensus/raft/index.ts';
-import { KvStateMachine } from '../kv/index.ts';
+import { KvStateMachine } from '../kv/state-machine.ts';
 import type { DiskOperation, World } from '../world/world.ts';
 import { type ProtocolName, protocolOf } from './protocols.ts';
 

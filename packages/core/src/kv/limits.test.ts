@@ -6,17 +6,11 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { encodeVersionUpgrade } from '../consensus/rules-version.ts';
 import { MAX_FRAME_BYTES } from '../driver/frame.ts';
+import { checkKvRequest, HIGHEST_LIMITS, MAX_REQUEST_BYTES } from './check.ts';
 import { encodeKvRequest } from './codec.ts';
-import {
-  checkKvRequest,
-  HIGHEST_LIMITS,
-  type KvRequest,
-  KvStateMachine,
-  MAX_REQUEST_BYTES,
-  type RangeRequest,
-  type RequestOp,
-} from './index.ts';
 import { leaseStoresInMemory } from './lease/lease-table.ts';
+import type { KvRequest, RangeRequest, RequestOp } from './request.ts';
+import { KvStateMachine } from './state-machine.ts';
 import { createMemoryVersionStores } from './versioned-store.ts';
 
 const MIB = 1024 * 1024;

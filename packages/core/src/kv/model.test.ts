@@ -1,8 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, compareBytes, equalBytes, text, utf8 } from '../base/bytes.ts';
-import { encodeKvRequest, type KvRequest, type KvResult, KvStateMachine } from './index.ts';
+import { encodeKvRequest } from './codec.ts';
+import type { KvRequest, KvResult } from './request.ts';
 import { createMachineAt, NEAR_GENERATION_END } from './revision.test-support.ts';
+import { KvStateMachine } from './state-machine.ts';
 
 /** A version of a key in the naive model; a null value is a deletion. */
 interface Write {

@@ -1,9 +1,9 @@
+import { checkOrderedStore } from '@polder/test-support/ordered-store-conformance';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { MemoryEngine } from './memory-engine.ts';
 import { MemoryStore } from './memory-store.ts';
-import { checkOrderedStore } from './ordered-store.conformance.ts';
 import type { OrderedStore } from './ordered-store.ts';
 import { OverlayStore, type ValueCodec } from './overlay-store.ts';
 

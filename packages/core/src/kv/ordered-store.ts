@@ -1,6 +1,6 @@
 /**
  * A map from non-empty keys to values, ordered by the keys' bytes. Callers must not mutate keys or values, because a
- * store shares them with its snapshots. `ordered-store.conformance.ts` tests what every implementation must do.
+ * store shares them with its snapshots. `ordered-store-conformance.ts` tests what every implementation must do.
  */
 export interface OrderedStore<Value> {
   readonly size: number;

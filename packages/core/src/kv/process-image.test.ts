@@ -4,8 +4,10 @@
  */
 import { expect, test } from 'vitest';
 import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
-import { DurableKvStateMachine, encodeKvRequest, type KvRequest } from './index.ts';
+import { encodeKvRequest } from './codec.ts';
+import { DurableKvStateMachine } from './durable-state-machine.ts';
 import { MemoryStorage } from './memory-storage.test-support.ts';
+import type { KvRequest } from './request.ts';
 
 const READ_ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z') };
 

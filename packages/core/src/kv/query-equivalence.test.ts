@@ -5,17 +5,11 @@
 import { beforeAll, expect, test } from 'vitest';
 import { assert, defined } from '../base/assert.ts';
 import { utf8 } from '../base/bytes.ts';
-import {
-  encodeKvRequest,
-  type KeyValue,
-  type KvRequest,
-  type KvResult,
-  KvStateMachine,
-  type RangeRequest,
-  type TxnRequest,
-} from './index.ts';
+import { encodeKvRequest } from './codec.ts';
 import { CountCache } from './key-count.ts';
 import type { PairStream } from './query.ts';
+import type { KeyValue, KvRequest, KvResult, RangeRequest, TxnRequest } from './request.ts';
+import { KvStateMachine } from './state-machine.ts';
 
 const KEY_COUNT = 6_000;
 const READ_ALL: RangeRequest = { type: 'range', key: utf8('k'), rangeEnd: utf8('l') };

@@ -1,15 +1,8 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
-import {
-  type Compare,
-  encodeKvRequest,
-  type InternalRequest,
-  type KvRequest,
-  type KvResult,
-  KvStateMachine,
-  type RangeRequest,
-  type TxnRequest,
-} from './index.ts';
+import { encodeKvRequest } from './codec.ts';
+import type { Compare, InternalRequest, KvRequest, KvResult, RangeRequest, TxnRequest } from './request.ts';
+import { KvStateMachine } from './state-machine.ts';
 
 /** More keys than a query can read synchronously, so that it must continue in steps. */
 const MANY_KEYS = 6_000;

@@ -2,10 +2,12 @@ import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { text, utf8 } from '../base/bytes.ts';
 import { successor } from './bounds.ts';
-import { encodeKvRequest, type KeyValue, type KvRequest, type KvStateMachine, type RangeRequest } from './index.ts';
+import { encodeKvRequest } from './codec.ts';
 import { CountCache } from './key-count.ts';
 import { RangeReader } from './range-reader.ts';
+import type { KeyValue, KvRequest, RangeRequest } from './request.ts';
 import { createMachineAt, NEAR_GENERATION_END } from './revision.test-support.ts';
+import type { KvStateMachine } from './state-machine.ts';
 import { DEFAULT_STEP_SIZE, type StepSize } from './step-size.ts';
 
 function apply(machine: KvStateMachine, request: KvRequest): void {

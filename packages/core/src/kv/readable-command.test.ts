@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
-import { encodeKvRequest } from './index.ts';
+import { encodeKvRequest } from './codec.ts';
 import { decodeStoreCommand } from './readable-command.ts';
 
 test('a command shows UTF-8 as text, and other bytes as numbers', () => {

@@ -1,7 +1,7 @@
 /** Decodes the store's commands for a listing of the log. */
 import { text } from '../base/bytes.ts';
 import { isEpochChange } from '../consensus/epochs.ts';
-import { decodeKvRequest } from './index.ts';
+import { decodeKvRequest } from './codec.ts';
 
 /** A request to the store, with keys and values as text wherever they are UTF-8. */
 export interface StoreCommand {

@@ -9,7 +9,8 @@
 import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
-import { compareHybridTimes, HYBRID_TIME_ZERO, type HybridTime, VectorClock } from '../clocks/index.ts';
+import { compareHybridTimes, HYBRID_TIME_ZERO } from '../clocks/hybrid-clock.ts';
+import { type HybridTime, VectorClock } from '../clocks/index.ts';
 import { record, u32, varint } from '../consensus/codecs.ts';
 import { HYBRID_TIME, isAcceptableTime, VECTOR_CLOCK, type Version } from './version.ts';
 

@@ -46,6 +46,8 @@ export type RegisterEvent =
   | { readonly type: 'tick' }
   /** A membership change: the cluster has committed `membership`. */
   | { readonly type: 'move'; readonly membership: Membership }
+  /** Has no effect, like the option `rulesVersion`. */
+  | { readonly type: 'upgrade' }
   /** Starts a pull from every peer. `peerProgress` says when it has finished. */
   | { readonly type: 'sync' }
   /** The log has failed permanently. Every request in flight fails as `NotApplied` or `Unknown`. */

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { type ClusterSettings, MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
-import { MAX_INITIAL_BYTES, MAX_INITIAL_KEYS } from './index.ts';
+import { MAX_INITIAL_BYTES, MAX_INITIAL_KEYS } from './record.ts';
 
 const SECOND = 1_000 * MS;
 const DATA = new Map([

@@ -1,8 +1,17 @@
-/** What the server needs from the registers. These names are not public, and may change in any release. */
+/** What Polder's other packages need. These names are not public, and may change in any release. */
 
 export { minBlockingSetSize } from '../consensus/epochs.ts';
 export type { RegistersBackup } from './backup.ts';
+export { encodeToken } from './causal-context.ts';
 export { type RegisterMessage, readRegisterMessage } from './message.ts';
-export { majoritySize } from './options.ts';
-export { findWriteOptionsProblem, type TimeLeft } from './request.ts';
-export { VECTOR_CLOCK } from './version.ts';
+export { majoritySize, REGISTER_LIMITS, REGISTER_TIMING } from './options.ts';
+export { MAX_INITIAL_BYTES, MAX_INITIAL_KEYS } from './record.ts';
+export {
+  DEFAULT_LEVEL,
+  DEFAULT_TIMEOUT_US,
+  findWriteOptionsProblem,
+  getRetryTag,
+  isWrite,
+  type TimeLeft,
+} from './request.ts';
+export { compareTags, VECTOR_CLOCK } from './version.ts';

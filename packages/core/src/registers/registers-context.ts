@@ -4,7 +4,8 @@ import { assert, defined } from '../base/assert.ts';
 import { type ByteReader, utf8 } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
-import { compareHybridTimes, HybridClock, type HybridTime, successorOf, VectorClock } from '../clocks/index.ts';
+import { compareHybridTimes, successorOf } from '../clocks/hybrid-clock.ts';
+import { HybridClock, type HybridTime, VectorClock } from '../clocks/index.ts';
 import {
   bool,
   type FieldSerializer,

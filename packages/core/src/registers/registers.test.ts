@@ -4,7 +4,8 @@
  */
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
-import { HYBRID_TIME_ZERO, MAX_PHYSICAL_MS, VectorClock } from '../clocks/index.ts';
+import { HYBRID_TIME_ZERO, MAX_PHYSICAL_MS } from '../clocks/hybrid-clock.ts';
+import { VectorClock } from '../clocks/index.ts';
 import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import { encodeToken } from './causal-context.ts';
 import type { RegisterMessage } from './message.ts';

@@ -7,7 +7,8 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { MAX_PHYSICAL_MS, VectorClock } from '../clocks/index.ts';
+import { MAX_PHYSICAL_MS } from '../clocks/hybrid-clock.ts';
+import { VectorClock } from '../clocks/index.ts';
 import {
   type ClusterSettings,
   MS,

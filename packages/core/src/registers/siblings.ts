@@ -7,7 +7,8 @@
  * flags used here are true unless a test injects a bug; verification/protocols/zoo/README.md lists these "zoo rules".
  */
 import { PolderError } from '../base/error.ts';
-import { DottedVersionVectorSet, HYBRID_TIME_ZERO, VectorClock } from '../clocks/index.ts';
+import { HYBRID_TIME_ZERO } from '../clocks/hybrid-clock.ts';
+import { DottedVersionVectorSet, VectorClock } from '../clocks/index.ts';
 import { type FieldSerializer, mapBy, SerializableState } from '../consensus/codecs.ts';
 import { detach } from './arena.ts';
 import { type CausalContext, laterTime } from './causal-context.ts';

@@ -3,7 +3,8 @@
  * peer. Then it compares its keys with theirs, because two losses leave no trace in a feed: a deletion whose tombstone
  * the peers have collected, and a write whose dot this member has used again.
  */
-import { successorOf, type VectorClock } from '../clocks/index.ts';
+import { successorOf } from '../clocks/hybrid-clock.ts';
+import type { VectorClock } from '../clocks/index.ts';
 import {
   bool,
   type FieldSerializer,

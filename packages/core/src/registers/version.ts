@@ -4,17 +4,9 @@
  */
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
-import {
-  compareHybridTimes,
-  DottedVersionVectorSet,
-  type HybridTime,
-  MAX_PHYSICAL_MS,
-  readHybridTime,
-  readVectorClock,
-  type VectorClock,
-  writeHybridTime,
-  writeVectorClock,
-} from '../clocks/index.ts';
+import { compareHybridTimes, MAX_PHYSICAL_MS, readHybridTime, writeHybridTime } from '../clocks/hybrid-clock.ts';
+import { DottedVersionVectorSet, type HybridTime, type VectorClock } from '../clocks/index.ts';
+import { readVectorClock, writeVectorClock } from '../clocks/vector-clock-codec.ts';
 import { bounded, bytes } from '../consensus/codecs.ts';
 import type { Codec } from '../consensus/replica.ts';
 

@@ -1,5 +1,5 @@
 /** Looks up a bug in the zoo (the collection of injected bugs). The bug must be injectable into any Raft cluster. */
-import { BUGS, createEmptyBugHooks } from '@polder/core/simulation';
+import { BUGS, createEmptyBugHooks } from '@polder/core/protocols/internal';
 import type { Instrumentation } from './engine.ts';
 
 export function findRaftBug(id: string): Instrumentation['bug'] {

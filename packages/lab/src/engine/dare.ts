@@ -2,7 +2,7 @@
  * The two clients of the Dare, the lab's opening challenge. They take turns: each reads the counter and increments it.
  * They run inside the simulation, so their operations follow from the seed and need not be encoded in shared URLs.
  */
-import { type ByteReader, type ByteWriter, defined, utf8 } from '@polder/core';
+import { type ByteReader, type ByteWriter, defined, utf8 } from '@polder/core/internal';
 import { type Actor, kvRegisters } from '@polder/core/simulation';
 import { partitionGroups } from '../ring/partition.ts';
 import { WRITERS } from '../run/dare.ts';

@@ -1,5 +1,5 @@
 /** Short labels for the log entries of a replicated store. */
-import { decodeKvRequest, type Entry, type KvRequest, type RequestOp, text } from '@polder/core';
+import { decodeKvRequest, type Entry, type KvRequest, type RequestOp, text } from '@polder/core/internal';
 import type { LogEntry } from '../run/recording.ts';
 
 const EMPTY = new Uint8Array();

@@ -1,5 +1,7 @@
 /** Explains what the members did just before a given event, using the simulator's `StoryRecorder`. */
-import { narrateStory, type ProtocolTypes, StoryRecorder, type Timeline } from '@polder/core/simulation';
+
+import { type ProtocolTypes, StoryRecorder, type Timeline } from '@polder/core/simulation';
+import { narrateStory } from '@polder/core/simulation/internal';
 import { replaceIdsWithNames } from '../run/scene.ts';
 
 /** Number of earlier events to replay, so that the recorder learns the members' states. */

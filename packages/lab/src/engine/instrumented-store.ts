@@ -1,6 +1,7 @@
 /** Instruments members that replicate the key-value store, to observe their votes and log entries. */
-import type { Effect, LogRecord } from '@polder/core';
-import { type BugHooks, createEmptyBugHooks } from '@polder/core/simulation';
+import type { Effect, LogRecord } from '@polder/core/internal';
+import { createEmptyBugHooks } from '@polder/core/protocols/internal';
+import type { BugHooks } from '@polder/core/simulation';
 import { toLogEntry } from './entry-text.ts';
 import type { Recorder } from './recorder.ts';
 

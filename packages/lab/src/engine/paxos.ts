@@ -1,6 +1,7 @@
 /** The lab's Multi-Paxos cluster, and the labels of its messages. */
-import { decodeFrame, type PaxosMessage, paxosCodec } from '@polder/core';
-import { generalPaxos, kv, type PaxosSimulationOptions, paxos, paxosStorm, scenario } from '@polder/core/simulation';
+import { decodeFrame, type PaxosMessage, paxosCodec } from '@polder/core/internal';
+import { generalPaxos, paxosStorm } from '@polder/core/protocols/internal';
+import { kv, type PaxosSimulationOptions, paxos, scenario } from '@polder/core/simulation';
 import type { MemberState } from '../run/recording.ts';
 import {
   type AnyScenario,

@@ -1,5 +1,7 @@
 /** The lab's PBFT cluster, and the labels of its messages. */
-import { directWorkload, type Json, kv, longPbft, pbft, scenario } from '@polder/core/simulation';
+
+import { longPbft } from '@polder/core/protocols/internal';
+import { directWorkload, type Json, kv, pbft, scenario } from '@polder/core/simulation';
 import type { LogEntry, MemberState } from '../run/recording.ts';
 import { type AnyScenario, type AnySpec, CLIENT_COUNT, type Engine, LATENCY } from './engine.ts';
 import type { MessageLabel } from './recorder.ts';

@@ -1,7 +1,7 @@
 /**
  * Creates the run that a setup describes. A "campaign" is a scenario with random faults, like those of `polder hunt`.
  */
-import { defined } from '@polder/core';
+import { defined } from '@polder/core/internal';
 import { type ProtocolTypes, parseTrace, Run, type RunOptions, type Trace } from '@polder/core/simulation';
 import type { ProtocolId, Setup } from '../run/setup.ts';
 import { decodeTrace } from '../run/trace-link.ts';

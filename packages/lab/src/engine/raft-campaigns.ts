@@ -6,7 +6,7 @@ import {
   raftMembershipWalk,
   raftRestarts,
   raftSteady,
-} from '@polder/core/simulation';
+} from '@polder/core/protocols/internal';
 import type { AnyScenario, Campaigns } from './engine.ts';
 import { createRaftOptions } from './raft.ts';
 

@@ -1,13 +1,8 @@
 /** The lab's Raft cluster, and the labels of its messages. */
-import { decodeFrame, type RaftMessage, raftCodec } from '@polder/core';
-import {
-  createSpec,
-  kvRegisters,
-  type RaftSimulationOptions,
-  type RaftTypes,
-  raftWithoutExplorer,
-  type Spec,
-} from '@polder/core/simulation';
+import { decodeFrame, type RaftMessage, raftCodec } from '@polder/core/internal';
+import { raftWithoutExplorer } from '@polder/core/protocols/internal';
+import { kvRegisters, type RaftSimulationOptions, type RaftTypes, type Spec } from '@polder/core/simulation';
+import { createSpec } from '@polder/core/simulation/internal';
 import type { MemberState } from '../run/recording.ts';
 import { type AnySpec, CLIENT_COUNT, type Engine, type Instrumentation, LATENCY, TIMING } from './engine.ts';
 import { formatCommand, formatEntries } from './entry-text.ts';

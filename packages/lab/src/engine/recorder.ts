@@ -1,6 +1,6 @@
 /** Records a run while it advances. Steps that are re-executed after a rewind are already recorded, and are ignored. */
 import type { HistoryEvent } from '@polder/core/checkers';
-import { printableText } from '@polder/core/clocks';
+import { printableText } from '@polder/core/clocks/internal';
 import type { Fault, Json, ProtocolTypes, QueuedFrame, RaftTypes, Run } from '@polder/core/simulation';
 import {
   type FieldRow,

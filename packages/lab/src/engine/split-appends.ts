@@ -1,4 +1,4 @@
-import type { Outbox, RaftMessage } from '@polder/core';
+import type { Outbox, RaftMessage } from '@polder/core/internal';
 
 /**
  * Makes each AppendEntries message carry entries of only one term. A real cluster splits a batch only at the message

@@ -1,5 +1,6 @@
 /** The clusters that lessons need; see `VARIANTS` in run/setup.ts. */
-import { createEmptyBugHooks, type RaftSimulationOptions } from '@polder/core/simulation';
+import { createEmptyBugHooks } from '@polder/core/protocols/internal';
+import type { RaftSimulationOptions } from '@polder/core/simulation';
 import type { Variant } from '../run/setup.ts';
 import type { AnySpec, Engine, Instrumentation } from './engine.ts';
 import { createCluster, ONLY_ELECTION_SAFETY } from './raft.ts';

@@ -1,5 +1,6 @@
 /** Converts the content of a report to the state that its components draw. */
-import { causalSlice, type StoryMoment } from '@polder/core/simulation';
+import { causalSlice } from '@polder/core/simulation';
+import type { StoryMoment } from '@polder/core/simulation/internal';
 import { DEFAULT_SETUP } from '../run/setup.ts';
 import { RunStore } from '../run/store.ts';
 import { timeAt } from '../views/runs/axis.ts';

@@ -3,7 +3,7 @@
  * of every page. The build runs this module in Node. `npm run site` later inserts the pictures at the HTML comments
  * "preview" and "picture".
  */
-import { escapeMarkup } from '@polder/core/clocks';
+import { escapeMarkup } from '@polder/core/clocks/internal';
 import type { SentenceParts } from '../ring/names.tsx';
 import { memberName } from '../run/scene.ts';
 import { LESSONS } from '../views/lessons/catalog.ts';

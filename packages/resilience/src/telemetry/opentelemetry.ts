@@ -2,13 +2,13 @@
 import type { Attributes, Histogram, Meter, Tracer } from '@opentelemetry/api';
 import * as api from '@opentelemetry/api';
 import { createReleaseHandle, type ReleaseHandle } from '../base/listeners.ts';
-import { checkMethods, misconfigured, withDefaults } from '../base/options.ts';
+import { checkInspectable, checkMethods, misconfigured, withDefaults } from '../base/options.ts';
 import { isResilienceError, type Outcome } from '../base/outcome.ts';
 import type { Call, Work } from '../pipeline/call.ts';
 import type { Context } from '../pipeline/context.ts';
 import type { Branch, Frame } from '../pipeline/frame.ts';
 import { type PipelinePart, Policy, type PolicyOptions } from '../pipeline/policy.ts';
-import { checkInspectable, type Inspectable } from './prometheus.ts';
+import type { Inspectable } from './prometheus.ts';
 
 // With a named import of `metrics`, an old version would fail before this check.
 const { metrics, context: otelContext, SpanKind, SpanStatusCode, trace } = api;
@@ -24,14 +24,15 @@ export interface TelemetryOptions extends PolicyOptions {
 }
 
 /** @internal */
-export const TELEMETRY_DEFAULTS = { tracer: undefined, meter: undefined } as const;
-
 export class Telemetry extends Policy {
   readonly #tracer: Tracer;
   readonly #durations: Histogram;
 
   constructor(options: TelemetryOptions = {}) {
-    const { tracer, meter, ...policyOptions } = withDefaults('telemetry', options, TELEMETRY_DEFAULTS);
+    const { tracer, meter, ...policyOptions } = withDefaults('telemetry', options, {
+      tracer: undefined,
+      meter: undefined,
+    });
     if (tracer !== undefined) checkMethods(tracer, 'tracer', ['startSpan']);
     if (meter !== undefined) checkMethods(meter, 'meter', ['createHistogram']);
     super('telemetry', policyOptions);

@@ -1,19 +1,10 @@
-import { checkUsage } from '../base/options.ts';
+import { checkInspectable } from '../base/options.ts';
 import type { PipelineInspection } from '../pipeline/pipeline.ts';
 import { type PrometheusLabels, PrometheusWriter } from './prometheus-writer.ts';
-
-export { type AddSample, type PrometheusLabels, PrometheusWriter } from './prometheus-writer.ts';
 
 /** A source of pipeline states: a registry, or any object that inspects a custom set of pipelines. */
 export interface Inspectable {
   inspect(): readonly PipelineInspection[];
-}
-
-/** @internal */
-export function checkInspectable(source: Inspectable, caller: string): void {
-  // A pipeline also has `inspect`, but it does not return an array.
-  const isValid = typeof source?.inspect === 'function' && !('run' in source);
-  checkUsage(isValid, `${caller}(registry) or ${caller}({ inspect: () => [users.inspect()] })`);
 }
 
 /**

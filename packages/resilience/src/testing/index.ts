@@ -1,2 +1,1 @@
-export { MemoryVotes } from './memory-votes.ts';
 export { VirtualPlatform } from './virtual-platform.ts';

@@ -1,5 +1,5 @@
+import { parseDuration } from '../base/duration.ts';
 import { areNonNegative, checkUsage, type Duration } from '../base/options.ts';
-import { parseDuration } from '../duration.ts';
 import { type Platform, Runtime, type TimerHandle } from '../runtime/runtime.ts';
 
 /** The number of microtask rounds that `settle` waits for. It covers the longest promise chain in this package. */

@@ -1,4 +1,4 @@
-import { PutRequest, RangeRequest, TxnRequest } from '@polder/client/generated/etcdserverpb/rpc';
+import { PutRequest, RangeRequest, TxnRequest } from '@polder/client/internal/generated/etcdserverpb/rpc';
 import { expect, test } from 'vitest';
 import { findScheduler } from './scheduling.ts';
 

@@ -3,7 +3,7 @@
  * objects. Unknown option names and wrong types are rejected: ignoring them could silently disable TLS, a lease or a
  * timeout.
  */
-import { argumentChecks, type FieldValidators, type Validator } from '@polder/core';
+import { argumentChecks, type FieldValidators, type Validator } from '@polder/core/internal';
 import { toMs } from './duration.ts';
 import { OperationError } from './errors.ts';
 

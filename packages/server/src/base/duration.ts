@@ -1,4 +1,4 @@
-import { parseDuration } from '@polder/resilience/duration';
+import { parseDuration } from '@polder/resilience/duration/internal';
 import { OperationError } from './errors.ts';
 
 /** Returns NaN for an invalid text. */

@@ -1,6 +1,7 @@
 /** The errors thrown by a member's operations. `outcome` says whether the operation may have taken effect. */
-import type { Rejection } from '@polder/core';
-import { PolderError } from '@polder/core/base';
+
+import { PolderError } from '@polder/core/base/internal';
+import type { Rejection } from '@polder/core/internal';
 import { brandClass } from '@polder/core/internal';
 import type { MemberAddresses } from './member-addresses.ts';
 

@@ -1,5 +1,5 @@
 /** What a member knows of the simulator in `@polder/testing`, which gives each program the global `polder`. */
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 
 interface Simulator {
   exposeRole(role: () => { leads: boolean; ready: boolean }): void;

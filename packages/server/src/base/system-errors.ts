@@ -1,7 +1,13 @@
 /** Applies core's `classifySystemError` to the exceptions of Node, LMDB and SQLite. */
 import { constants } from 'node:os';
-import { type DiskResult, PolderError } from '@polder/core';
-import { classifySystemError, explainSystemError, isShortage, type SystemErrorClass } from '@polder/core/internal';
+import {
+  classifySystemError,
+  type DiskResult,
+  explainSystemError,
+  isShortage,
+  PolderError,
+  type SystemErrorClass,
+} from '@polder/core/internal';
 import { asError } from './errors.ts';
 
 /** The result codes of node:sqlite that depend on the machine, by number (https://www.sqlite.org/rescode.html). */

@@ -6,9 +6,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { EventEmitter } from 'node:events';
 import type { IncomingHttpHeaders, RequestListener, ServerResponse } from 'node:http';
-import { PolderError } from '@polder/core';
 import {
-  checkEvent,
   type EventDetails,
   EventRecorder,
   extractClock,
@@ -17,6 +15,8 @@ import {
   type Propagation,
   type VectorClock,
 } from '@polder/core/clocks';
+import { checkEvent } from '@polder/core/clocks/internal';
+import { PolderError } from '@polder/core/internal';
 import { checkArgument, FUNCTION, fields, oneOf, WELL_FORMED_STRING } from '../base/arguments.ts';
 import { EventFile } from './event-file.ts';
 

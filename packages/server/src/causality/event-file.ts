@@ -1,6 +1,7 @@
 import { closeSync, openSync, writeSync } from 'node:fs';
-import { PolderError } from '@polder/core';
-import { formatShiViz, type LoggedEvent, shiVizHeader } from '@polder/core/clocks';
+import { formatShiViz, type LoggedEvent } from '@polder/core/clocks';
+import { shiVizHeader } from '@polder/core/clocks/internal';
+import { PolderError } from '@polder/core/internal';
 import { isError } from '../base/errors.ts';
 
 /**

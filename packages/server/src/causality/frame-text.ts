@@ -1,5 +1,5 @@
 /** Returns a short description of a peer frame for the event log. */
-import { ByteReader, type MemberProtocol, PolderError } from '@polder/core';
+import { ByteReader, type MemberProtocol, PolderError } from '@polder/core/internal';
 // Every member loads this file. The registers' main entry point would load all their modules into one of SQLite, too.
 import { type RegisterMessage, readRegisterMessage } from '@polder/core/registers/internal';
 import { CHANNELS } from '../base/channels.ts';

@@ -9,7 +9,7 @@
  *
  * A member that finds its state corrupt has to catch up again after the repair.
  */
-import { type DriverStatus, findConfiguredMember, mayVote, votingSets } from '@polder/core';
+import { type DriverStatus, findConfiguredMember, mayVote, votingSets } from '@polder/core/internal';
 import { type Clock } from '../base/clock.ts';
 import { abortError, asReadError, noQuorumError, stoppingError, timeoutError } from '../base/errors.ts';
 import type { CallOptions } from './calls.ts';

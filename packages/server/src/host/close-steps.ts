@@ -1,4 +1,4 @@
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import { type Clock } from '../base/clock.ts';
 import { asError } from '../base/errors.ts';
 import { raceDeadline } from '../base/waiting.ts';

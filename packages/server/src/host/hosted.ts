@@ -1,5 +1,5 @@
 /** What a host needs from the state machine that it replicates. */
-import type { CheckpointOptions, DiskBackedStateMachine, StateMachine, Timekeeper } from '@polder/core';
+import type { CheckpointOptions, DiskBackedStateMachine, StateMachine, Timekeeper } from '@polder/core/internal';
 import type { LmdbStorageOptions, StorageUsage } from '../storage/lmdb-storage.ts';
 
 export type HostedMachine<Result, Query, Answer> =

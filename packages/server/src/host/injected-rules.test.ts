@@ -2,7 +2,7 @@
  * Mutation tests inject bugs by passing modified *rules* (a protocol's decision functions, such as `mayCommit`) to a
  * replica or its driver. This file checks that modified rules can never reach a real member.
  */
-import { PROTOCOLS, RAFT_RULES } from '@polder/core';
+import { PROTOCOLS, RAFT_RULES } from '@polder/core/internal';
 import { afterEach, expect, test, vi } from 'vitest';
 import { LocalNetwork, startMember, startReplicated } from '../index.ts';
 

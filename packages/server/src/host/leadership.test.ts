@@ -1,4 +1,4 @@
-import type { DriverStatus } from '@polder/core';
+import type { DriverStatus } from '@polder/core/internal';
 import { afterEach, expect, it, vi } from 'vitest';
 import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { type LeadershipHost, transferLeadership } from './leadership.ts';

@@ -1,5 +1,5 @@
 /** Executes linearizable reads once a quorum has confirmed that the state machine is up to date. */
-import { isCorruptStore } from '@polder/core/kv';
+import { isCorruptStore } from '@polder/core/kv/internal';
 import { type Clock } from '../base/clock.ts';
 import { asReadError, OperationError } from '../base/errors.ts';
 import type { CallObserver } from '../metrics/requests.ts';

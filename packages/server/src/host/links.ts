@@ -1,5 +1,5 @@
 /** Injects faults into a member's peer links. Used only if the member allows fault injection. */
-import type { ByzantineFault } from '@polder/core';
+import type { ByzantineFault } from '@polder/core/internal';
 import type { Faults, LinkFault, LinkRule } from '../transport/link-faults.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';

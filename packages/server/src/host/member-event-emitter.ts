@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import type { PolderError, Role } from '@polder/core';
+import type { PolderError, Role } from '@polder/core/internal';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { MemberView } from './membership-client.ts';
 

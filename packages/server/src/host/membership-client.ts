@@ -1,4 +1,4 @@
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import { checkArgument, fields, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
 import { type Clock } from '../base/clock.ts';
 import { withTimeoutMs } from '../base/duration.ts';

@@ -1,5 +1,5 @@
 /** What the member needs to know about each method of etcd's API, apart from its handler. */
-import type { KvRequest } from '@polder/core/kv';
+import type { KvRequest } from '@polder/core/kv/internal';
 
 /** The line in which a call waits for its turn. Reads wait apart from writes, because they need no room in the proposal window. */
 export type Lane = 'read' | 'write';

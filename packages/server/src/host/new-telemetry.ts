@@ -1,4 +1,4 @@
-import { defined } from '@polder/core';
+import { defined } from '@polder/core/internal';
 import type { Host } from './host.ts';
 import { memberId64 } from './membership/cluster-members.ts';
 import type { ResolvedOptions } from './options.ts';

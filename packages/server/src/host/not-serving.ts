@@ -3,7 +3,7 @@
  * member.
  */
 
-import type { DriverStatus, Rejection } from '@polder/core';
+import type { DriverStatus, Rejection } from '@polder/core/internal';
 import { noQuorumError, OperationError, rejectionError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { DiskShortage } from '../storage/disk/shortage-retrier.ts';

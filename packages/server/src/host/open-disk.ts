@@ -1,5 +1,5 @@
 import { resolve } from 'node:path';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import { FileDisk, toOpenError } from '../storage/disk/file-disk.ts';
 import type { FileSystem } from '../storage/disk/file-system.ts';
 import type { Owner } from '../storage/disk/identity.ts';

@@ -7,7 +7,7 @@ import {
   protocolOf,
   type RaftTiming,
   type Signer,
-} from '@polder/core';
+} from '@polder/core/internal';
 import { type Logger, pino } from 'pino';
 import {
   ANYTHING,

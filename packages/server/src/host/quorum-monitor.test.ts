@@ -1,4 +1,4 @@
-import type { DriverStatus } from '@polder/core';
+import type { DriverStatus } from '@polder/core/internal';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { PeerRecords } from '../transport/peer-records.ts';

@@ -9,7 +9,7 @@
  *
  * During an election the members still hear from each other, so requests wait for the new leader.
  */
-import { type DriverStatus, type RaftTiming, votingSets } from '@polder/core';
+import { type DriverStatus, type RaftTiming, votingSets } from '@polder/core/internal';
 import type { Cancel } from '../base/clock.ts';
 import { getElectionTimeoutMs, getProposalTimeoutMs } from '../base/timing.ts';
 import type { PeerRecords } from '../transport/peer-records.ts';

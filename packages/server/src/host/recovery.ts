@@ -4,7 +4,7 @@
  * is harmless to leave the option in a start script.
  */
 import { randomInt } from 'node:crypto';
-import { type DriverStatus, PolderError } from '@polder/core';
+import { type DriverStatus, PolderError } from '@polder/core/internal';
 import { FileDisk } from '../storage/disk/file-disk.ts';
 import type { MemoryDisk } from '../storage/memory-disk.ts';
 import type { HostOptions } from './options.ts';

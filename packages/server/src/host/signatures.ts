@@ -2,7 +2,7 @@
  * Ed25519 signatures for members that run PBFT. Each member has its own private key and the public keys of all members.
  */
 import { createHash, createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto';
-import { PolderError, type Signer } from '@polder/core';
+import { PolderError, type Signer } from '@polder/core/internal';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 
 export interface SigningKeys {

@@ -2,7 +2,7 @@
  * Measures one member's requests, disk I/O and peer connections. The results appear in `/metrics`, in traces, and in
  * the slow-request log.
  */
-import type { Configuration, DriverStatus } from '@polder/core';
+import type { Configuration, DriverStatus } from '@polder/core/internal';
 import type { Logger } from 'pino';
 import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { DriverEvents } from '../metrics/driver-events.ts';

@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import type { DriverEvent, DriverStatus } from '@polder/core';
+import type { DriverEvent, DriverStatus } from '@polder/core/internal';
 import type { Logger } from 'pino';
 import type { Exposition } from './exposition.ts';
 

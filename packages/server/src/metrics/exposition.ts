@@ -1,7 +1,7 @@
 /**
  * Collects a member's metrics for Prometheus. The other files in this folder measure requests, the log and the process.
  */
-import { type PrometheusLabels, PrometheusWriter } from '@polder/resilience/prometheus';
+import { type PrometheusLabels, PrometheusWriter } from '@polder/resilience/prometheus/internal';
 import type { Histogram } from './histogram.ts';
 
 export type Labels = PrometheusLabels;

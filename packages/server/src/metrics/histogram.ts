@@ -1,4 +1,4 @@
-import { assert } from '@polder/core';
+import { assert } from '@polder/core/internal';
 
 /** A Prometheus histogram. An observation costs a short linear search and allocates nothing. */
 export class Histogram {

@@ -1,5 +1,5 @@
-import { RangeRequest } from '@polder/client/generated/etcdserverpb/rpc';
-import { utf8 } from '@polder/core';
+import { RangeRequest } from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import {
   type Cluster,

@@ -1,4 +1,4 @@
-import type { Configuration, DriverObserver, PaxosMessage, RaftMessage } from '@polder/core';
+import type { Configuration, DriverObserver, PaxosMessage, RaftMessage } from '@polder/core/internal';
 import { Watermark } from './watermark.ts';
 
 /** Threshold for a slow apply, as in etcd. */

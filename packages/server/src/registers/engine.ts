@@ -4,15 +4,15 @@
  */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
-import type { Membership, Network } from '@polder/core';
+import type { Membership, Network } from '@polder/core/internal';
 import {
   type HostStatus,
-  REGISTER_TIMING,
   type RegisterOutcome,
   type RegisterRequest,
   RegistersHost,
   type RegisterTiming,
 } from '@polder/core/registers';
+import { REGISTER_TIMING } from '@polder/core/registers/internal';
 import { asError } from '../base/errors.ts';
 import { findSimulator } from '../base/simulator.ts';
 import { raceDeadline } from '../base/waiting.ts';

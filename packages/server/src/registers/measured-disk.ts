@@ -1,5 +1,5 @@
 /** Tracks the size of a disk's files, and its progress, by watching all operations. */
-import type { Disk, DiskOperation, DiskResult } from '@polder/core';
+import type { Disk, DiskOperation, DiskResult } from '@polder/core/internal';
 
 /** The common interface of `FileDisk` and `MemoryDisk`. */
 export interface DiskWithCallback extends Disk {

@@ -11,7 +11,7 @@ import {
   nextMembership,
   PolderError,
   type Rules,
-} from '@polder/core';
+} from '@polder/core/internal';
 import type { HostStatus } from '@polder/core/registers';
 import { minBlockingSetSize } from '@polder/core/registers/internal';
 import type { Cancel } from '../base/clock.ts';

@@ -7,9 +7,9 @@
 import { fileURLToPath } from 'node:url';
 import { credentials, loadPackageDefinition, type Metadata, status } from '@grpc/grpc-js';
 import { loadSync } from '@grpc/proto-loader';
-import { Failure, Failure_Outcome } from '@polder/client/generated/polder/registers/v1/registers';
-import { decodeDetails } from '@polder/client/grpc/details';
-import { GrpcCode, type GrpcError } from '@polder/client/grpc/status';
+import { Failure, Failure_Outcome } from '@polder/client/internal/generated/polder/registers/v1/registers';
+import { decodeDetails } from '@polder/client/internal/grpc/details';
+import { GrpcCode, type GrpcError } from '@polder/client/internal/grpc/status';
 import { closeMembers } from '@polder/test-support/in-process-cluster';
 import { setLinks } from '@polder/test-support/links';
 import { retryOn } from '@polder/test-support/waiting';

@@ -2,7 +2,7 @@
 
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, sep } from 'node:path';
-import { text } from '@polder/core';
+import { text } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers } from '@polder/test-support/in-process-cluster';
 import { setLinks } from '@polder/test-support/links';

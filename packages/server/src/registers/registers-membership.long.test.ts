@@ -1,6 +1,6 @@
 /** Tests the registers while real members join, leave and replace each other, with sockets and files. */
 
-import { text, utf8 } from '@polder/core';
+import { text, utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers } from '@polder/test-support/in-process-cluster';
 import { freePort } from '@polder/test-support/ports';

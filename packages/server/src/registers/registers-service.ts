@@ -3,15 +3,9 @@
  * fails, the rest of the member keeps running.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { findConfiguredMember, type Network, type PolderError, VectorClock } from '@polder/core';
-import {
-  getRetryTag,
-  type HostStatus,
-  isWrite,
-  type RegisterOutcome,
-  type RegisterRequest,
-} from '@polder/core/registers';
-import { findWriteOptionsProblem } from '@polder/core/registers/internal';
+import { findConfiguredMember, type Network, type PolderError, VectorClock } from '@polder/core/internal';
+import type { HostStatus, RegisterOutcome, RegisterRequest } from '@polder/core/registers';
+import { findWriteOptionsProblem, getRetryTag, isWrite } from '@polder/core/registers/internal';
 import { CHANNELS } from '../base/channels.ts';
 import { asError } from '../base/errors.ts';
 import type { Host } from '../host/host.ts';

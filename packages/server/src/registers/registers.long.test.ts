@@ -1,6 +1,6 @@
 /** Tests the registers on three members with real sockets and files. */
 
-import { text } from '@polder/core';
+import { text } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers } from '@polder/test-support/in-process-cluster';
 import { setLinks } from '@polder/test-support/links';

@@ -1,5 +1,6 @@
-import { PolderError, utf8 } from '@polder/core';
-import { type Bucket, type InitialData, MAX_INITIAL_BYTES, MAX_INITIAL_KEYS } from '@polder/core/registers';
+import { PolderError, utf8 } from '@polder/core/internal';
+import type { Bucket, InitialData } from '@polder/core/registers';
+import { MAX_INITIAL_BYTES, MAX_INITIAL_KEYS } from '@polder/core/registers/internal';
 
 /**
  * Settings of the registers, the key-value store in which each request chooses its consistency level. They must be the

@@ -1,4 +1,4 @@
-import { text } from '@polder/core';
+import { text } from '@polder/core/internal';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Member, type MemberOptions, startMember } from '../embed/member/member.ts';
 import { LocalNetwork } from '../host/local-network.ts';

@@ -2,7 +2,7 @@
  * The background work of a member: checkpoints, scrubbing (a periodic checksum scan), and the upgrade from the legacy
  * format.
  */
-import { encodeVersionUpgrade } from '@polder/core';
+import { encodeVersionUpgrade } from '@polder/core/internal';
 import { type Cancel } from '../base/clock.ts';
 import { PAGES_VERSION } from './machine/commands.ts';
 import type { SqliteMachine } from './machine/machine.ts';

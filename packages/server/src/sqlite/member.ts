@@ -1,5 +1,5 @@
 /** Gives the components of a replicated database access to the host: the object that runs this cluster member. */
-import { type Network, PolderError } from '@polder/core';
+import { type Network, PolderError } from '@polder/core/internal';
 import { CHANNELS } from '../base/channels.ts';
 import { type Clock } from '../base/clock.ts';
 import { stoppingError } from '../base/errors.ts';

@@ -4,7 +4,7 @@ import { createReadStream, createWriteStream, existsSync } from 'node:fs';
 import { mkdir, open, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { CRASH_TOLERANT_PROTOCOLS, PolderError, type ProtocolName, SessionTable } from '@polder/core';
+import { CRASH_TOLERANT_PROTOCOLS, PolderError, type ProtocolName, SessionTable } from '@polder/core/internal';
 import { checkArgument, fields, oneOf, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
 import { withTimeoutMs } from '../base/duration.ts';
 import { createDataDirectory, encodeInitialRecord } from '../embed/state-machine/backup.ts';

@@ -4,7 +4,7 @@
  */
 import { readdirSync, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
 import { fillStore, TestStore } from './test-store.test-support.ts';
 
 const [path = '', mode] = process.argv.slice(2);

@@ -4,8 +4,8 @@
  */
 import { renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { utf8 } from '@polder/core';
-import { encodeKvRequest, KvStateMachine } from '@polder/core/kv';
+import { utf8 } from '@polder/core/internal';
+import { encodeKvRequest, KvStateMachine } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { findUnsyncedAfter, listExposedFiles } from '@polder/test-support/written-files';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

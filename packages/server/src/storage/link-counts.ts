@@ -5,7 +5,7 @@
  * A link needs no checksum. Its key determines the level that it points to, and its value is the number of keys in that
  * level. If the link's key or value is corrupt, the stored count no longer matches the keys found in the level.
  */
-import { corruptStoreError } from '@polder/core/kv';
+import { corruptStoreError } from '@polder/core/kv/internal';
 import { keyAfterLevel, LINK_BYTES } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 import { decodeCount } from './store-state.ts';

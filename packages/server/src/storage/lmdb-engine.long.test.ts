@@ -1,8 +1,9 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type DiskResult, utf8 } from '@polder/core';
-import { type Change, checkOrderedStore, OverlayStore, type ValueCodec } from '@polder/core/kv';
+import { type DiskResult, utf8 } from '@polder/core/internal';
+import { type Change, OverlayStore, type ValueCodec } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import { checkOrderedStore } from '@polder/test-support/ordered-store-conformance';
 import fc from 'fast-check';
 import { open } from 'lmdb';
 import { beforeEach, describe, expect, it } from 'vitest';

@@ -8,7 +8,7 @@ import { open as openFile, rename, truncate } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { crc32 } from 'node:zlib';
-import { assert, ByteWriter, type DiskResult, PolderError } from '@polder/core';
+import { assert, ByteWriter, type DiskResult, PolderError } from '@polder/core/internal';
 import {
   corruptStoreError,
   EMPTY_TREE,
@@ -16,7 +16,7 @@ import {
   isCorruptStore,
   type LazyTransaction,
   type Tree,
-} from '@polder/core/kv';
+} from '@polder/core/kv/internal';
 import { realFileSystem } from './disk/file-system.ts';
 import { syncDirectory } from './disk/sync-directory.ts';
 import {

@@ -1,9 +1,8 @@
 /** Translates LMDB's errors into actionable errors. */
 
 import { dirname } from 'node:path';
-import { type DiskResult, PolderError } from '@polder/core';
-import { explainSystemError } from '@polder/core/internal';
-import { corruptStoreError, isCorruptStore } from '@polder/core/kv';
+import { type DiskResult, explainSystemError, PolderError } from '@polder/core/internal';
+import { corruptStoreError, isCorruptStore } from '@polder/core/kv/internal';
 import { abortError, isError, OperationError } from '../base/errors.ts';
 import { classifyError, fatalSystemError, toStoreFailure } from '../base/system-errors.ts';
 import { readDiskSpace } from './disk/free-space.ts';

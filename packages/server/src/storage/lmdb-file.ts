@@ -1,6 +1,6 @@
 /** One open LMDB file with its tables. */
-import { defined, PolderError, utf8 } from '@polder/core';
-import { corruptStoreError } from '@polder/core/kv';
+import { defined, PolderError, utf8 } from '@polder/core/internal';
+import { corruptStoreError } from '@polder/core/kv/internal';
 import { type Database, open, type RootDatabase } from 'lmdb';
 import { FILE_MODE } from './disk/file-system.ts';
 import { BYTE_ENCODERS } from './lmdb-bytes.ts';

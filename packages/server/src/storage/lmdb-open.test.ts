@@ -1,5 +1,5 @@
 import { constants } from 'node:os';
-import { ByteWriter } from '@polder/core';
+import { ByteWriter } from '@polder/core/internal';
 import { expect, test } from 'vitest';
 import { translateOpenError } from './lmdb-errors.ts';
 import { checkOwner } from './store-state.ts';

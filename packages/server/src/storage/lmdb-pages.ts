@@ -5,8 +5,8 @@
 
 import { fstatSync, readSync } from 'node:fs';
 import { endianness } from 'node:os';
-import { compareBytes, PolderError } from '@polder/core';
-import { corruptStoreError } from '@polder/core/kv';
+import { compareBytes, PolderError } from '@polder/core/internal';
+import { corruptStoreError } from '@polder/core/kv/internal';
 import { classifyError, retryReadSync } from '../base/system-errors.ts';
 
 const MAGIC = 0xbeefc0de;

@@ -1,7 +1,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ByteWriter, type DiskResult, type Entry, encodeVersionUpgrade, utf8 } from '@polder/core';
-import { DurableKvStateMachine, encodeKvRequest, KvStateMachine } from '@polder/core/kv';
+import { ByteWriter, type DiskResult, type Entry, encodeVersionUpgrade, utf8 } from '@polder/core/internal';
+import { DurableKvStateMachine, encodeKvRequest, KvStateMachine } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { LmdbFile } from './lmdb-file.ts';

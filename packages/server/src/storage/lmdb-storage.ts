@@ -2,8 +2,8 @@
 
 import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { assert, type DiskResult, defined } from '@polder/core';
-import { type Engine, KV_TREES, LARGE_VALUES_TREE, type Storage } from '@polder/core/kv';
+import { assert, type DiskResult, defined } from '@polder/core/internal';
+import { type Engine, KV_TREES, LARGE_VALUES_TREE, type Storage } from '@polder/core/kv/internal';
 import { type DiskFailure, toFatalFailure, toStoreFailure } from '../base/system-errors.ts';
 import { syncDirectory } from './disk/sync-directory.ts';
 import { LmdbEngine } from './lmdb-engine.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { compareBytes, type DiskResult } from '@polder/core';
+import { compareBytes, type DiskResult } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test } from 'vitest';
 import { LmdbEngine } from './lmdb-engine.ts';

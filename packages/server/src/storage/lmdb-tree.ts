@@ -1,6 +1,5 @@
-import { compareBytes } from '@polder/core';
-import { concatBytes } from '@polder/core/internal';
-import { corruptStoreError, type ScanVisitor, type Tree } from '@polder/core/kv';
+import { compareBytes, concatBytes } from '@polder/core/internal';
+import { corruptStoreError, type ScanVisitor, type Tree } from '@polder/core/kv/internal';
 import { verifyLink } from './link-counts.ts';
 import { translateReadError } from './lmdb-errors.ts';
 import { type Table, treeTableNames } from './lmdb-file.ts';

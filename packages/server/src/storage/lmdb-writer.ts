@@ -8,7 +8,7 @@
  *   queue some operations ── yield ── queue some more ── … ── start the thread ── durable
  */
 import { performance } from 'node:perf_hooks';
-import { assert, utf8 } from '@polder/core';
+import { assert, utf8 } from '@polder/core/internal';
 import type { RootDatabase } from 'lmdb';
 import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';
 import { resolveCause } from './lmdb-errors.ts';

@@ -1,4 +1,4 @@
-import type { DiskOperation, DiskResult } from '@polder/core';
+import type { DiskOperation, DiskResult } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';

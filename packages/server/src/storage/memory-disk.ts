@@ -1,6 +1,6 @@
 /** Behaves like `FileDisk` but keeps files in memory, for members whose data need not outlive the process. */
 import { randomInt } from 'node:crypto';
-import { assert, type Disk, type DiskOperation, type DiskResult } from '@polder/core';
+import { assert, type Disk, type DiskOperation, type DiskResult } from '@polder/core/internal';
 
 /** A file is stored as a list of appended chunks, so that it can grow without being copied. */
 type Chunks = Uint8Array[];

@@ -1,8 +1,8 @@
 /** Corrupts LMDB pages after the store has opened, so that the startup check cannot catch the damage. */
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { defined, encodeVersionUpgrade, utf8 } from '@polder/core';
-import { CHECKSUM_RULES } from '@polder/core/kv';
+import { defined, encodeVersionUpgrade, utf8 } from '@polder/core/internal';
+import { CHECKSUM_RULES } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { TestStore } from './test-store.test-support.ts';

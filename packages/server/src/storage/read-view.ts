@@ -1,4 +1,4 @@
-import { assert } from '@polder/core';
+import { assert } from '@polder/core/internal';
 import type { Transaction } from 'lmdb';
 import { stateReplacedError } from './lmdb-errors.ts';
 import type { LmdbFile } from './lmdb-file.ts';

@@ -1,7 +1,7 @@
 /** Monitors the free space for a member's data, and rejects writes before the disk is full. */
 
-import { unreachable } from '@polder/core';
-import { type KvRequest, LEASE_BYTES } from '@polder/core/kv';
+import { unreachable } from '@polder/core/internal';
+import { type KvRequest, LEASE_BYTES } from '@polder/core/kv/internal';
 import { computeReserveBytes, type DiskSpace, RESERVE_BYTES, readDiskSpace } from './disk/free-space.ts';
 
 export interface SpaceMonitorOptions {

@@ -10,10 +10,10 @@ import {
   RangeResponse,
   StatusRequest,
   StatusResponse,
-} from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcClient } from '@polder/client/grpc/client';
-import { utf8 } from '@polder/core';
-import type { KvRequest } from '@polder/core/kv';
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { utf8 } from '@polder/core/internal';
+import type { KvRequest } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';

@@ -4,8 +4,8 @@
  * ones that have changed.
  */
 import { rm } from 'node:fs/promises';
-import { compareBytes } from '@polder/core';
-import { corruptStoreError } from '@polder/core/kv';
+import { compareBytes } from '@polder/core/internal';
+import { corruptStoreError } from '@polder/core/kv/internal';
 import { checkSpaceToCopy } from './lmdb-errors.ts';
 import { LmdbFile, type Table } from './lmdb-file.ts';
 import type { ReadView } from './read-view.ts';

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { type DiskResult, PolderError, utf8 } from '@polder/core';
+import { type DiskResult, PolderError, utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { LmdbEngine } from './lmdb-engine.ts';

@@ -4,7 +4,7 @@
  */
 import { readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import { createRandom, fillStore, TestStore } from './test-store.test-support.ts';
 
 const PAGE_BYTES = 4_096;

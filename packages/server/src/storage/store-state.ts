@@ -1,6 +1,6 @@
 /** Encodes a store's metadata records: its owner, and the state that each transaction writes along with its data. */
-import { ByteReader, ByteWriter, equalBytes, PolderError, utf8 } from '@polder/core';
-import { corruptStoreError } from '@polder/core/kv';
+import { ByteReader, ByteWriter, equalBytes, PolderError, utf8 } from '@polder/core/internal';
+import { corruptStoreError } from '@polder/core/kv/internal';
 import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
 import type { TreeSize } from './lmdb-tree.ts';
 import { unknownFormatError } from './unknown-format.ts';

@@ -1,6 +1,6 @@
 /** An LMDB-backed store without a log. The test decides when to checkpoint. */
 import { createHash } from 'node:crypto';
-import { type DiskResult, encodeVersionUpgrade, PolderError, utf8 } from '@polder/core';
+import { type DiskResult, encodeVersionUpgrade, PolderError, utf8 } from '@polder/core/internal';
 import {
   CHECKSUM_RULES,
   encodeKvRequest,
@@ -8,7 +8,7 @@ import {
   type KvRequest,
   LARGE_VALUES_TREE,
   OpenStore,
-} from '@polder/core/kv';
+} from '@polder/core/kv/internal';
 import { LmdbEngine, type LmdbEngineOptions } from './lmdb-engine.ts';
 
 const KEY_COUNT = 300;

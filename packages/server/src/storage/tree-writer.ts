@@ -1,4 +1,4 @@
-import { type Change, corruptStoreError } from '@polder/core/kv';
+import { type Change, corruptStoreError } from '@polder/core/kv/internal';
 import { verifyLink } from './link-counts.ts';
 import { treeTableNames } from './lmdb-file.ts';
 import type { TreeSize } from './lmdb-tree.ts';

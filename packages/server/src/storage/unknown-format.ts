@@ -1,4 +1,4 @@
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 
 /** The shared ending of two messages. It continues "Start the member" or "Restore it". */
 const COPY_ADVICE =

@@ -1,8 +1,8 @@
 /** Tests how members handle a hung disk or a damaged store. The members use real files. */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { PolderError, utf8 } from '@polder/core';
-import { DurableKvStateMachine } from '@polder/core/kv';
+import { PolderError, utf8 } from '@polder/core/internal';
+import { DurableKvStateMachine } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, FAST_TIMING, startClusterOf, track } from '@polder/test-support/in-process-cluster';
 import { loopbackMembers } from '@polder/test-support/ports';

@@ -1,4 +1,4 @@
-import { DEFAULT_LIMITS, type KvResult } from '@polder/core/kv';
+import { DEFAULT_LIMITS, type KvResult } from '@polder/core/kv/internal';
 import { expect, it } from 'vitest';
 import { noQuorumError } from '../base/errors.ts';
 import { type KvHost, MemberStore, type StoreDependencies } from './member-store.ts';

@@ -13,15 +13,8 @@ import {
   startTrackedMember,
 } from '@polder/test-support/in-process-cluster';
 import { afterEach, describe, expect, it } from 'vitest';
-import {
-  type Member,
-  type MemberOptions,
-  NotLeaderError,
-  SESSION_PREFIX,
-  startMember,
-  type TxnInput,
-  text,
-} from '../index.ts';
+import { type Member, type MemberOptions, NotLeaderError, startMember, type TxnInput, text } from '../index.ts';
+import { SESSION_PREFIX } from './store-session.ts';
 
 afterEach(closeMembers);
 

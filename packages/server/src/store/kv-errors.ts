@@ -7,7 +7,7 @@ import {
   type KvResponse,
   type KvResult,
   type RequestLimits,
-} from '@polder/core/kv';
+} from '@polder/core/kv/internal';
 import { OperationError } from '../base/errors.ts';
 
 /**

@@ -1,5 +1,5 @@
 /** Converts the keys, values and ranges of the embedded API to etcd's requests. */
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
 import type {
   Compare,
   KvRequest,
@@ -10,7 +10,7 @@ import type {
   SortOrder,
   SortTarget,
   TxnRequest,
-} from '@polder/core/kv';
+} from '@polder/core/kv/internal';
 
 /** A key or value. Strings are encoded as UTF-8. */
 export type Bytes = string | Uint8Array;

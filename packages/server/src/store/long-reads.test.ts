@@ -1,5 +1,5 @@
 /** Tests reads that are too large to run in one step, through the embedded API. */
-import { text, utf8 } from '@polder/core';
+import { text, utf8 } from '@polder/core/internal';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Member, startMember } from '../embed/member/member.ts';
 

@@ -1,5 +1,5 @@
 /** Runs long reads in steps, and yields to the event loop between them. */
-import type { KeyValue, KvResult, LongQuery, LongRange } from '@polder/core/kv';
+import type { KeyValue, KvResult, LongQuery, LongRange } from '@polder/core/kv/internal';
 import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { abortError, asReadError, timeoutError } from '../base/errors.ts';
 import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';

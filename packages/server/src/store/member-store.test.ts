@@ -1,5 +1,5 @@
-import type { InternalRequest, KvErrorCode } from '@polder/core/kv';
-import { ANONYMOUS, KvStateMachine, ROOT_PROBE } from '@polder/core/kv';
+import type { InternalRequest, KvErrorCode } from '@polder/core/kv/internal';
+import { ANONYMOUS, KvStateMachine, ROOT_PROBE } from '@polder/core/kv/internal';
 import { expect, test } from 'vitest';
 import { type KvHost, MemberStore, PERMISSIONS, type StoreDependencies } from './member-store.ts';
 import type { Store } from './store.ts';

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
-import { PolderError } from '@polder/core';
-import { KvStateMachine } from '@polder/core/kv';
+import { PolderError } from '@polder/core/internal';
+import { KvStateMachine } from '@polder/core/kv/internal';
 import { expect, test } from 'vitest';
 import { MemberWatches } from './member-watches.ts';
 import { UniqueQueue } from './unique-queue.ts';

@@ -1,6 +1,6 @@
 /** Manages a member's watches: notifies them of applied changes, and schedules their reads fairly. */
-import type { PolderError } from '@polder/core';
-import { type Watch, type Watchable, Watches, type WatchOptions } from '@polder/core/kv';
+import type { PolderError } from '@polder/core/internal';
+import { type Watch, type Watchable, Watches, type WatchOptions } from '@polder/core/kv/internal';
 import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { OperationError, stoppingError } from '../base/errors.ts';
 import type { MemberEvents } from '../host/member-event-emitter.ts';

@@ -1,5 +1,5 @@
 /** JavaScript callers can pass arguments of the wrong type. Such a call must never stop the member. */
-import { text } from '@polder/core';
+import { text } from '@polder/core/internal';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Member, startMember } from '../embed/member/member.ts';
 

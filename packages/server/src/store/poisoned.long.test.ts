@@ -3,8 +3,8 @@
  * error".
  */
 import { join } from 'node:path';
-import { AssertionError, utf8 } from '@polder/core';
-import { KvStateMachine } from '@polder/core/kv';
+import { AssertionError, utf8 } from '@polder/core/internal';
+import { KvStateMachine } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';

@@ -1,4 +1,4 @@
-import { text } from '@polder/core';
+import { text } from '@polder/core/internal';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type Member, startMember } from '../embed/member/member.ts';
 import { SESSION_PREFIX } from './store-session.ts';

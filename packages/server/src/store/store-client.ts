@@ -1,4 +1,4 @@
-import { Moment } from '@polder/client/lease';
+import { Moment } from '@polder/client/internal/lease';
 import {
   type DeleteRangeRequest,
   decodeKvRequest,
@@ -13,7 +13,7 @@ import {
   type RequestOp,
   type ResponseOp,
   upperBound,
-} from '@polder/core/kv';
+} from '@polder/core/kv/internal';
 import { COUNT, checkArgument, OBJECT } from '../base/arguments.ts';
 import { type Clock } from '../base/clock.ts';
 import { deepClone, isUint8Array } from '../base/deep-clone.ts';

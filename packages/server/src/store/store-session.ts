@@ -13,7 +13,7 @@
  * ended session, the key gets a new revision, so the session is not revived.
  */
 import { randomInt, randomUUID } from 'node:crypto';
-import { assert, crc32c } from '@polder/core';
+import { assert, crc32c } from '@polder/core/internal';
 import {
   type Compare,
   encodeKvRequest,
@@ -22,7 +22,7 @@ import {
   type RequestOp,
   type TxnRequest,
   type TxnResponse,
-} from '@polder/core/kv';
+} from '@polder/core/kv/internal';
 import { checkArgument, fields, WAIT_OPTIONS } from '../base/arguments.ts';
 import { deepClone } from '../base/deep-clone.ts';
 import { OperationError } from '../base/errors.ts';

@@ -1,5 +1,5 @@
 /** Runtime validators for the arguments of the store's methods. */
-import type { Compare, RequestOp } from '@polder/core/kv';
+import type { Compare, RequestOp } from '@polder/core/kv/internal';
 import {
   ANYTHING,
   BOOLEAN,

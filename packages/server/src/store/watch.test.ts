@@ -1,8 +1,8 @@
 /** Tests in-process watches: `for await (const event of member.watch(…))`. */
 import { EventEmitter } from 'node:events';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import { utf8 } from '@polder/core';
-import { KvStateMachine, type WatchEvent } from '@polder/core/kv';
+import { utf8 } from '@polder/core/internal';
+import { KvStateMachine, type WatchEvent } from '@polder/core/kv/internal';
 import { afterEach, describe, expect, it } from 'vitest';
 import { SYSTEM_CLOCK } from '../base/clock.ts';
 import { LocalNetwork, type Member, type MemberOptions, startMember, text } from '../index.ts';

@@ -1,5 +1,5 @@
 import { brandClass } from '@polder/core/internal';
-import type { Watch, WatchEvent, WatchOptions } from '@polder/core/kv';
+import type { Watch, WatchEvent, WatchOptions } from '@polder/core/kv/internal';
 import { deepClone } from '../base/deep-clone.ts';
 import { OperationError, stoppingError } from '../base/errors.ts';
 import type { CatchUp } from '../host/catch-up.ts';

@@ -3,11 +3,11 @@
  * per response, for comparison with a real etcd.
  */
 
-import { Permission_Type as Type } from '@polder/client/generated/authpb/auth';
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcClient } from '@polder/client/grpc/client';
-import { GrpcError } from '@polder/client/grpc/status';
-import { utf8 } from '@polder/core';
+import { Permission_Type as Type } from '@polder/client/internal/generated/authpb/auth';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { GrpcError } from '@polder/client/internal/grpc/status';
+import { utf8 } from '@polder/core/internal';
 
 const TIMEOUT_MS = 30_000;
 const EMPTY_BYTES = new Uint8Array(0);

@@ -1,10 +1,10 @@
 /** A test client that can authenticate, and helpers that set up users and roles. */
 
-import { Permission_Type as Type } from '@polder/client/generated/authpb/auth';
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { LockRequest } from '@polder/client/generated/v3lockpb/v3lock';
-import { type ClientCredentials, GrpcClient } from '@polder/client/grpc/client';
-import { text, utf8 } from '@polder/core';
+import { Permission_Type as Type } from '@polder/client/internal/generated/authpb/auth';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { LockRequest } from '@polder/client/internal/generated/v3lockpb/v3lock';
+import { type ClientCredentials, GrpcClient } from '@polder/client/internal/grpc/client';
+import { text, utf8 } from '@polder/core/internal';
 import type { Member } from '../embed/member/member.ts';
 
 const TIMEOUT_MS = 30_000;

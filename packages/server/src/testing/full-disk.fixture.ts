@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { DiskResult } from '@polder/core';
+import type { DiskResult } from '@polder/core/internal';
 import { type Member, startMember } from '../embed/member/member.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
 

@@ -2,10 +2,10 @@
  * Sends lease, membership and maintenance requests, mostly invalid ones, to an etcd-compatible server, and returns a
  * transcript with one line per response, for comparison with a real etcd.
  */
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcClient } from '@polder/client/grpc/client';
-import { GrpcError } from '@polder/client/grpc/status';
-import { utf8 } from '@polder/core';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { GrpcError } from '@polder/client/internal/grpc/status';
+import { utf8 } from '@polder/core/internal';
 import { freePort } from '@polder/test-support/ports';
 
 const TIMEOUT_MS = 30_000;

@@ -3,7 +3,7 @@
  */
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import { wrapFrame } from '@polder/core';
+import { wrapFrame } from '@polder/core/internal';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { CHANNELS } from '../base/channels.ts';
 import { Connection, HANDSHAKE_TIMEOUT_MS } from './connection.ts';

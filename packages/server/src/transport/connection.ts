@@ -4,8 +4,8 @@
  * preamble ──► hello ──► open ──► closed
  */
 import type { Socket } from 'node:net';
-import { explainTlsFailure } from '@polder/client/grpc/reasons';
-import { FrameReader, MAX_FRAME_BYTES, type ReadResult } from '@polder/core';
+import { explainTlsFailure } from '@polder/client/internal/grpc/reasons';
+import { FrameReader, MAX_FRAME_BYTES, type ReadResult } from '@polder/core/internal';
 import { CHANNELS } from '../base/channels.ts';
 import type { TransportCounters } from './counters.ts';
 import {

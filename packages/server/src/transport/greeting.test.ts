@@ -1,4 +1,4 @@
-import { text, utf8 } from '@polder/core';
+import { text, utf8 } from '@polder/core/internal';
 import { afterEach, expect, it } from 'vitest';
 import { CHANNELS } from '../base/channels.ts';
 import { PeerTransport } from './peer-transport.ts';

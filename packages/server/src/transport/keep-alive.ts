@@ -2,7 +2,7 @@
  * Keep-alive frames, which members exchange every second. A paused process or a machine without power does not close
  * its connections, and TCP may take many minutes to notice.
  */
-import { wrapFrame } from '@polder/core';
+import { wrapFrame } from '@polder/core/internal';
 import { CHANNELS } from '../base/channels.ts';
 import type { Connection } from './connection.ts';
 

@@ -1,5 +1,5 @@
 /** Injects faults into links between members. The faults affect frames, while the underlying sockets keep working. */
-import { assert, type ByzantineFault } from '@polder/core';
+import { assert, type ByzantineFault } from '@polder/core/internal';
 
 export type LinkFault =
   /** No fault: frames pass unchanged. */

@@ -2,7 +2,7 @@
  * What other members need to know about a member: its name and addresses. The cluster configuration stores this record
  * as the member's opaque context. A process also sends the record in its peer handshake, even before joining.
  */
-import { ByteReader, ByteWriter, PolderError, withReplacementStage } from '@polder/core';
+import { ByteReader, ByteWriter, PolderError, withReplacementStage } from '@polder/core/internal';
 
 export interface MemberContext {
   /** The member's name, unique among the current members. The name of a removed member may be reused. */

@@ -1,4 +1,4 @@
-import { toFrameBuffers } from '@polder/core';
+import { toFrameBuffers } from '@polder/core/internal';
 import { expect, it } from 'vitest';
 import { Pacer } from './pacer.ts';
 

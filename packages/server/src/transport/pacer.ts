@@ -1,6 +1,5 @@
 /** Congestion control for protocols that retransmit on a timer and have no window of their own. See README.md. */
-import { wrapFrame } from '@polder/core';
-import { CongestionWindow, DEFAULT_TIMING, type DelaySample } from '@polder/core/internal';
+import { CongestionWindow, DEFAULT_TIMING, type DelaySample, wrapFrame } from '@polder/core/internal';
 import { CHANNELS } from '../base/channels.ts';
 
 /** From the dialling side, this frame requests a receipt. From the accepting side, it is the receipt. */

@@ -1,7 +1,7 @@
 /** Opens connections between members: plain TCP or TLS. */
 import { connect, createServer, isIP, type Server, type Socket } from 'node:net';
-import { lookup } from '@polder/client/grpc/lookup';
-import { assert } from '@polder/core';
+import { lookup } from '@polder/client/internal/grpc/lookup';
+import { assert } from '@polder/core/internal';
 import { HANDSHAKE_TIMEOUT_MS } from './connection.ts';
 import type { Address } from './peer.ts';
 import type { Certificates } from './tls/certificates.ts';

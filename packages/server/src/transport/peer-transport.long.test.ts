@@ -1,6 +1,6 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { connect, type Socket } from 'node:net';
-import { MAX_FRAME_BYTES, utf8, wrapFrame } from '@polder/core';
+import { MAX_FRAME_BYTES, utf8, wrapFrame } from '@polder/core/internal';
 import { afterEach, expect, test } from 'vitest';
 import { ANY_MEMBER, encodeHello, PROTOCOL_VERSION } from './handshake.ts';
 import { KEEP_ALIVE_FRAME } from './keep-alive.ts';

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { assert, toFrameBuffers } from '@polder/core';
+import { assert, toFrameBuffers } from '@polder/core/internal';
 import type { Cancel } from '../base/clock.ts';
 import { type Connection, type ConnectionOptions, describeUnresponsivePeer } from './connection.ts';
 import type { PeerTraffic, TransportCounters } from './counters.ts';

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
 import { type IssuedFiles, TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeAll, expect, test } from 'vitest';

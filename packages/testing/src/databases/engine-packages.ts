@@ -1,7 +1,7 @@
 /** Loads the optional packages that hold the engines of the simulated databases. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { checkPeerVersion, missingPeerError, type PeerPackage } from '@polder/core/internal';
+import { checkPeerVersion, missingPeerError, type PeerPackage } from '@polder/core/base/internal';
 
 let lastError: Error | null = null;
 

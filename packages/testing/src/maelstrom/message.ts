@@ -1,5 +1,5 @@
 /** Maelstrom's message bodies and error codes. */
-import { brandClass } from '@polder/core/internal';
+import { brandClass } from '@polder/core/base/internal';
 
 /** A message without its sender and receiver. */
 export interface Body {

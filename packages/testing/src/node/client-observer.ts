@@ -3,7 +3,7 @@
  * and other recipes do, and lets a test body's `pause` hit the holder of a lease.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import type { ProgramAction } from '@polder/core/simulator';
+import type { ProgramAction } from '@polder/core/simulation/internal';
 import type { Host } from '../runtime/host.ts';
 
 const STORE_METHODS = ['get', 'range', 'put', 'delete', 'txn', 'watch', 'lease', 'close'] as const;

@@ -2,7 +2,7 @@
  * Runs a program under faults, and returns the run's hash and results as JSON. The run uses the network, the disk,
  * timers and randomness.
  */
-import { crash, directWorkload, network, partition, scenario, seconds } from '@polder/core/simulator';
+import { crash, directWorkload, network, partition, scenario, seconds } from '@polder/core/simulation/internal';
 import { record } from '../runner/run.ts';
 import { program } from './program.ts';
 

@@ -1,6 +1,6 @@
 import { nextTick } from 'node:process';
-import { argumentChecks } from '@polder/core/base';
-import type { ClientOperation, ClientResponse, Control, Json, MemberGroup } from '@polder/core/simulator';
+import { argumentChecks } from '@polder/core/base/internal';
+import type { ClientOperation, ClientResponse, Control, Json, MemberGroup } from '@polder/core/simulation/internal';
 import { createGlobalsRunner, withRealGlobals } from '../runtime/globals.ts';
 import type { Host, Program, ProgramsOptions, States } from '../runtime/host.ts';
 import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from '../runtime/protocol.ts';

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { directWorkload, type FaultSource, type RunReport, scenario, seconds } from '@polder/core/simulation';
-import type { NetworkConditions } from '@polder/core/simulator';
+import type { NetworkConditions } from '@polder/core/simulation/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { play } from '../runner/run.ts';
 import { type ProgramOptions, program } from './program.ts';

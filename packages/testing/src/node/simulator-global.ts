@@ -1,5 +1,5 @@
 /** `globalThis.polder`, the only API that exists in the simulator but not in real Node. */
-import type { Json } from '@polder/core/simulator';
+import type { Json } from '@polder/core/simulation/internal';
 import type { Host } from '../runtime/host.ts';
 import type { ClientObserver } from './client-observer.ts';
 import { ClusterObserver } from './cluster-observer.ts';

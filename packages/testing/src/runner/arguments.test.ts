@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { nodes, program, programs } from '../index.ts';
+import { nodes, program } from '../index.ts';
+import { programs } from '../runtime/protocol.ts';
 
 const asInvalid = (value?: unknown) => value as never;
 

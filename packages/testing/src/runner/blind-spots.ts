@@ -1,6 +1,6 @@
 /** Adds source lines to the notes on what a campaign could not try. */
 import { relative } from 'node:path';
-import { type ProtocolTypes, Run, type Spec } from '@polder/core/simulator';
+import { type ProtocolTypes, Run, type Spec } from '@polder/core/simulation/internal';
 import { drive, getRunState } from '../runtime/drive.ts';
 
 /** Generated SQL can yield new notes in every seed, and a traced run is slow. */

@@ -1,5 +1,5 @@
 /** Turns the trace of a violation into a minimal trace and a story (a readable report of the steps that caused it). */
-import type { ProtocolTypes, RunReport, Scenario, ShrinkProgress, Trace } from '@polder/core/simulator';
+import type { ProtocolTypes, RunReport, Scenario, ShrinkProgress, Trace } from '@polder/core/simulation/internal';
 import { record, shrink } from './run.ts';
 import { narrateRun, type RunStory } from './story.ts';
 

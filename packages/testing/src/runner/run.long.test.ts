@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { generalRaft } from '@polder/core/protocols/internal';
 import {
   causalSlice,
   check,
   directWorkload,
-  generalRaft,
   type ProtocolTypes,
   type Run,
   StoryRecorder,

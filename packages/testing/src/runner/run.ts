@@ -15,7 +15,7 @@ import {
   type ShrinkResult,
   type Spec,
   type Trace,
-} from '@polder/core/simulator';
+} from '@polder/core/simulation/internal';
 import { drive, getRunState } from '../runtime/drive.ts';
 import type { AsyncProtocol } from '../runtime/protocol.ts';
 import { BlindSpotLocator } from './blind-spots.ts';

@@ -1,7 +1,7 @@
 /** Turns a scenario or a test body into a test for Vitest or `node:test`. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
-import { PolderError } from '@polder/core/base';
+import { PolderError } from '@polder/core/base/internal';
 import {
   type CampaignReport,
   describeViolation,
@@ -18,7 +18,7 @@ import {
   type Trace,
   unreachedConditions,
   vacuityWarnings,
-} from '@polder/core/simulator';
+} from '@polder/core/simulation/internal';
 import { type Finding, investigate, realTimeMs } from './finding.ts';
 import { play, record, replay, run } from './run.ts';
 import { shellQuote, withVariable } from './shell-syntax.ts';

@@ -1,6 +1,6 @@
 /** The verdict on a campaign in which some seeds could not be simulated. */
-import { PolderError } from '@polder/core/base';
-import { type CampaignReport, vacuityWarnings } from '@polder/core/simulator';
+import { PolderError } from '@polder/core/base/internal';
+import { type CampaignReport, vacuityWarnings } from '@polder/core/simulation/internal';
 
 /** Whether the campaign found no violation, but simulated too few of its seeds to count as a pass. */
 export function isMostlySkipped({ seeds, skipped, violations }: CampaignReport): boolean {

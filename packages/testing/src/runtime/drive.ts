@@ -6,8 +6,8 @@
  * an unhandled error to the member that caused it.
  */
 import { createHook } from 'node:async_hooks';
-import { PolderError } from '@polder/core/base';
-import type { ProtocolTypes, Run } from '@polder/core/simulator';
+import { PolderError } from '@polder/core/base/internal';
+import type { ProtocolTypes, Run } from '@polder/core/simulation/internal';
 import type { UncaughtEvent } from './host.ts';
 import type { RunState } from './incarnation.ts';
 import type { AsyncRun } from './protocol.ts';

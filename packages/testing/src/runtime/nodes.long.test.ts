@@ -8,7 +8,6 @@ import {
   check,
   crash,
   directWorkload,
-  done,
   type FaultSource,
   type Json,
   network,
@@ -19,6 +18,7 @@ import {
   seconds,
   type Workload,
 } from '@polder/core/simulation';
+import { done } from '@polder/core/simulation/internal';
 import { describe, expect, test } from 'vitest';
 import broadcast from '../../../../examples/maelstrom/broadcast.ts';
 import growOnlySet from '../../../../examples/maelstrom/g-set.ts';

@@ -1,6 +1,6 @@
 /** Runs nodes that use the message protocol of Maelstrom (Jepsen's workbench) in the simulator. */
-import { text, utf8 } from '@polder/core/base';
-import { type ClientOperation, type Json, ParticipantStorage } from '@polder/core/simulator';
+import { text, utf8 } from '@polder/core/base/internal';
+import { type ClientOperation, type Json, ParticipantStorage } from '@polder/core/simulation/internal';
 import { type Body, isDefinite } from '../maelstrom/message.ts';
 import { MessageNode, type NodeProgram } from '../maelstrom/node.ts';
 import { createGlobalsRunner } from './globals.ts';

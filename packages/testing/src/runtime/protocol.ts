@@ -1,4 +1,4 @@
-import { argumentChecks, PolderError, utf8 } from '@polder/core/base';
+import { argumentChecks, PolderError, utf8 } from '@polder/core/base/internal';
 import type {
   ClientOperation,
   ClientResponse,
@@ -6,7 +6,7 @@ import type {
   Protocol,
   ProtocolRun,
   ProtocolTypes,
-} from '@polder/core/simulator';
+} from '@polder/core/simulation/internal';
 import type { ProgramsOptions, States } from './host.ts';
 import { Incarnation, type ProgramStatus, type RunState } from './incarnation.ts';
 import { MessageKinds } from './message-kinds.ts';

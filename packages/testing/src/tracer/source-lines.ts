@@ -1,7 +1,7 @@
 /** Finds the user's own source lines in stack traces. */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { SourceLine } from '@polder/core/simulator';
+import type { SourceLine } from '@polder/core/simulation/internal';
 
 /** The stack depth to capture. Frameworks put dozens of calls between the program and Node. */
 const MAX_STACK_FRAMES = 80;

@@ -4,7 +4,7 @@
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
-import type { Activity, ProgramAction, SourceLine } from '@polder/core/simulator';
+import type { Activity, ProgramAction, SourceLine } from '@polder/core/simulation/internal';
 import { RespDecoder } from '../databases/redis/resp-decoder.ts';
 import type { ReportAction } from '../runtime/host.ts';
 import { watchHttp } from './http.ts';

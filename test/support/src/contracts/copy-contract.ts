@@ -2,7 +2,7 @@
 
 import { type BasicStore, connect, type Entry, type Lease, type Operation } from '@polder/client';
 import { copy } from '@polder/client/migration';
-import { randomAt } from '@polder/core';
+import { randomAt } from '@polder/core/internal';
 import { expect, test } from 'vitest';
 import type { ProxiedServer } from '../proxied-server.ts';
 import { deleteBinary, putBinary } from './binary-keys.ts';

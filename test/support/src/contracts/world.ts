@@ -4,7 +4,7 @@
  */
 
 import { type BasicStore, ClientError, type Store } from '@polder/client';
-import type { KeepLeaseOptions } from '@polder/client/lease';
+import type { KeepLeaseOptions } from '@polder/client/internal/lease';
 import { test } from 'vitest';
 
 type Clock = NonNullable<KeepLeaseOptions['clock']>;

@@ -13,7 +13,7 @@ function readExports(name: string): Exports {
   return exports;
 }
 
-/** Returns the source file behind a public entry point such as `@polder/core/kv`, or null for any other specifier. */
+/** Returns the source file behind an entry point such as `@polder/core/clocks`, or null for any other specifier. */
 export function sourceOf(specifier: string): URL | null {
   const [, name, subpath = ''] = /^@polder\/(core|resilience|client|server|testing)(\/.*)?$/.exec(specifier) ?? [];
   if (name === undefined) return null;

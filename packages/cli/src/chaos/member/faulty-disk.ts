@@ -1,7 +1,8 @@
 /** A file system wrapper with which `polder chaos` makes a member's disk full, slow, stalled or failing. */
 import { basename, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type FileSystem, LmdbStorage, type OpenFile, realFileSystem } from '@polder/server';
+import type { FileSystem, OpenFile } from '@polder/server';
+import { LmdbStorage, realFileSystem } from '@polder/server/internal';
 import type { DiskConditions, DiskFailure } from './messages.ts';
 import type { UnsyncedData } from './unsynced-data.ts';
 

@@ -7,12 +7,8 @@ import { writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import {
-  COMPARED_PROTOCOLS,
-  type ComparedProtocol,
-  measureProtocol,
-  type ProtocolMeasurements,
-} from '@polder/core/simulation';
+import { COMPARED_PROTOCOLS, type ProtocolMeasurements } from '@polder/core/protocols/internal';
+import { type ComparedProtocol, measureProtocol } from '@polder/core/simulation';
 import { ExitCode, messageOf, usageError } from '../../exit-code.ts';
 import type { Terminal } from '../../terminal.ts';
 import { ProgressLine } from '../progress-line.ts';

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { COMPARED_PROTOCOLS, measureProtocol } from '@polder/core/simulation';
+import { COMPARED_PROTOCOLS } from '@polder/core/protocols/internal';
+import { measureProtocol } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { tableRows } from '@polder/test-support/markdown';
 import { isFullRun } from '@polder/test-support/seeds';

@@ -1,6 +1,6 @@
 /** Charts messages per write against cluster size, as an SVG without external resources. */
-import { escapeMarkup } from '@polder/core/clocks';
-import type { ProtocolMeasurements } from '@polder/core/simulation';
+import { escapeMarkup } from '@polder/core/clocks/internal';
+import type { ProtocolMeasurements } from '@polder/core/protocols/internal';
 
 const WIDTH_PX = 760;
 const HEIGHT_PX = 420;

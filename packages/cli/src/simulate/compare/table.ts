@@ -1,5 +1,5 @@
 /** Formats a comparison as a table: a row per metric and a column per protocol, with the papers' predictions. */
-import { OBSERVATION_WINDOW_US, OUTAGE_FAULTS, type ProtocolMeasurements } from '@polder/core/simulation';
+import { OBSERVATION_WINDOW_US, OUTAGE_FAULTS, type ProtocolMeasurements } from '@polder/core/protocols/internal';
 
 /** The relative tolerance within which a measurement matches the prediction. */
 const TOLERANCE = 0.1;

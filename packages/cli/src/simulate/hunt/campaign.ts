@@ -2,7 +2,9 @@
  * Runs a campaign: one scenario over many seeds, spread across threads. Each idle thread claims the next chunk of
  * seeds.
  */
-import { addReports, type CampaignReport, type FoundViolation, reproducibleViolations } from '@polder/core/simulation';
+
+import type { CampaignReport, FoundViolation } from '@polder/core/simulation';
+import { addReports, reproducibleViolations } from '@polder/core/simulation/internal';
 import type { ScenarioSource } from '../scenarios.ts';
 import { Interrupted, type WorkerThread } from '../threads/worker-thread.ts';
 import type { CampaignProgress } from './resume-file.ts';

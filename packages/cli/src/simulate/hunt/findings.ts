@@ -1,14 +1,8 @@
 /** Saves a violation's trace immediately, and again after each shrink step, so that a crash cannot lose the trace. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import {
-  describeViolation,
-  type FoundViolation,
-  formatTrace,
-  type RunReport,
-  type ShrinkSize,
-  type Trace,
-} from '@polder/core/simulation';
+import { type FoundViolation, formatTrace, type RunReport, type ShrinkSize, type Trace } from '@polder/core/simulation';
+import { describeViolation } from '@polder/core/simulation/internal';
 import type { Finding } from '@polder/testing';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import { makeDirectory } from '../../files/make-directory.ts';

@@ -1,11 +1,11 @@
 /** Formats the results of a campaign (a search over many seeds), as text and as JSON. */
 import {
   type CampaignReport,
-  describeViolation,
   type FoundViolation,
   findUnfiredFaultSources,
   unreachedConditions,
 } from '@polder/core/simulation';
+import { describeViolation } from '@polder/core/simulation/internal';
 import { isMostlySkipped } from '@polder/testing/internal';
 import { formatCount, pluralize } from '../../format-count.ts';
 import { formatCounters, formatFaultCounts, getFaultLabel } from '../labels.ts';

@@ -2,7 +2,8 @@
 import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { isAbsolute, relative } from 'node:path';
-import { addReports, type CampaignReport, type FoundViolation, reproducibleViolations } from '@polder/core/simulation';
+import type { CampaignReport, FoundViolation } from '@polder/core/simulation';
+import { addReports, reproducibleViolations } from '@polder/core/simulation/internal';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import { polderCommand, shellQuote } from '../../shell-command.ts';
 import type { Terminal } from '../../terminal.ts';

@@ -2,7 +2,9 @@
  * `polder hunt merge`: merges the results of a sharded campaign. A campaign runs one scenario with many seeds, and each
  * part (shard) runs some of those seeds.
  */
-import { addReports, type CampaignReport } from '@polder/core/simulation';
+
+import type { CampaignReport } from '@polder/core/simulation';
+import { addReports } from '@polder/core/simulation/internal';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { expandWildcards } from '../../files/wildcards.ts';
 import { pluralize } from '../../format-count.ts';

@@ -1,5 +1,7 @@
 import { join } from 'node:path';
-import { type CampaignReport, emptyReport, type FoundViolation, generalRaft } from '@polder/core/simulation';
+import { generalRaft } from '@polder/core/protocols/internal';
+import type { CampaignReport, FoundViolation } from '@polder/core/simulation';
+import { emptyReport } from '@polder/core/simulation/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import fc from 'fast-check';
 import { beforeEach, expect, test } from 'vitest';

@@ -1,6 +1,7 @@
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { emptyReport, generalRaft } from '@polder/core/simulation';
+import { generalRaft } from '@polder/core/protocols/internal';
+import { emptyReport } from '@polder/core/simulation/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, expect, test } from 'vitest';
 import { assertSameCampaign, readResumeFile, writeResumeFile } from './resume-file.ts';

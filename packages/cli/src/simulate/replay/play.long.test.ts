@@ -1,4 +1,6 @@
-import { EVENTS_PER_HASH, formatTrace, generalRaft, parseTrace, type Trace } from '@polder/core/simulation';
+import { generalRaft } from '@polder/core/protocols/internal';
+import { formatTrace, parseTrace, type Trace } from '@polder/core/simulation';
+import { EVENTS_PER_HASH } from '@polder/core/simulation/internal';
 import { expect, test } from 'vitest';
 import type { AnyScenario } from '../scenarios.ts';
 import { replayTrace } from './play.ts';

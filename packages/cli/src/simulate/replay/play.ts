@@ -1,13 +1,7 @@
 /** Replays a trace, and optionally shrinks it. */
-import { PolderError } from '@polder/core';
-import {
-  EVENTS_PER_HASH,
-  type ProtocolTypes,
-  type Run,
-  type RunReport,
-  type ShrinkProgress,
-  type Trace,
-} from '@polder/core/simulation';
+import { PolderError } from '@polder/core/internal';
+import type { ProtocolTypes, Run, RunReport, ShrinkProgress, Trace } from '@polder/core/simulation';
+import { EVENTS_PER_HASH } from '@polder/core/simulation/internal';
 import { investigate, narrateRun, play, replay } from '@polder/testing';
 import type { AnyScenario } from '../scenarios.ts';
 import type { Divergence, ReplayOutcome } from '../threads/jobs.ts';

@@ -1,4 +1,5 @@
-import { describeFault, type RunReport } from '@polder/core/simulation';
+import type { RunReport } from '@polder/core/simulation';
+import { describeFault } from '@polder/core/simulation/internal';
 import { expect, test } from 'vitest';
 import type { SimEvent } from './events.ts';
 import { narrate, STATUS_EVERY_US } from './narrator.ts';

@@ -1,13 +1,8 @@
 /** Runs one seed of a built-in scenario, and reports its events. */
-import {
-  describeFault,
-  getSearchScenario,
-  type RaftTypes,
-  Run,
-  type RunReport,
-  Scenario,
-  type Simulation,
-} from '@polder/core/simulation';
+
+import { getSearchScenario } from '@polder/core/protocols/internal';
+import { type RaftTypes, Run, type RunReport, Scenario, type Simulation } from '@polder/core/simulation';
+import { describeFault } from '@polder/core/simulation/internal';
 import type { BuiltInName } from '../scenarios.ts';
 import type { MemberStatusRow, SimEvent, SimReport } from './events.ts';
 

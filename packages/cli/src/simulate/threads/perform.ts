@@ -1,6 +1,7 @@
 /** Runs a job on the current thread. */
-import { assert, defined, unreachable } from '@polder/core';
-import { BUGS, type Bug, detect, emptyReport } from '@polder/core/simulation';
+import { assert, defined, unreachable } from '@polder/core/internal';
+import { BUGS, type Bug, detect } from '@polder/core/protocols/internal';
+import { emptyReport } from '@polder/core/simulation/internal';
 import { investigate, record } from '@polder/testing';
 import { runSeedRange } from '@polder/testing/internal';
 import { CommandError, ExitCode } from '../../exit-code.ts';

@@ -3,7 +3,7 @@
  * it may use types and globals, but no other value of this module.
  */
 import type { ProtocolTypes, Run, Simulation } from '@polder/core/simulation';
-import type { DrivenSimulation } from '@polder/testing';
+import type { DrivenSimulation } from '@polder/testing/internal';
 
 type AnySimulation = Simulation<ProtocolTypes>;
 

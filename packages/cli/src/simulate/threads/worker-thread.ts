@@ -1,6 +1,6 @@
 /** Starts worker threads, and sends them one job at a time. */
 import { Worker } from 'node:worker_threads';
-import { assert } from '@polder/core';
+import { assert } from '@polder/core/internal';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { detectHang } from './hang-detector.ts';
 import type { FromWorker, Job, JobType, Result, ToWorker, Update } from './jobs.ts';

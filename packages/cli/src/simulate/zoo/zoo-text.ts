@@ -1,6 +1,6 @@
 /** Formats the results of `polder zoo` (mutation testing of the simulator) as a table and as JSON. */
-import { assert, defined } from '@polder/core';
-import type { Bug } from '@polder/core/simulation';
+import { assert, defined } from '@polder/core/internal';
+import type { Bug } from '@polder/core/protocols/internal';
 import { formatTable } from '../../terminal.ts';
 import { formatShrunkRun, formatViolationHeading } from '../hunt/hunt-text.ts';
 import { drawRun } from '../picture.ts';

@@ -1,6 +1,6 @@
 /** `polder zoo`: mutation testing for the simulator. Checks that it catches each injected bug. */
 import { availableParallelism } from 'node:os';
-import { BUGS } from '@polder/core/simulation';
+import { BUGS } from '@polder/core/protocols/internal';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { pluralize } from '../../format-count.ts';
 import type { Terminal } from '../../terminal.ts';

@@ -2,7 +2,13 @@
  * Connects the production gRPC client to a virtual (simulated) server, over a single connection. Requests and responses
  * are encoded as for a real server.
  */
-import { KV_ERRORS, type KvErrorCode, type KvResponse, type RequestOp, type ResponseOp } from '@polder/core/kv';
+import {
+  KV_ERRORS,
+  type KvErrorCode,
+  type KvResponse,
+  type RequestOp,
+  type ResponseOp,
+} from '@polder/core/kv/internal';
 import {
   LeaseGrantRequest,
   LeaseGrantResponse,

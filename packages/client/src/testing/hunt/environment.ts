@@ -3,7 +3,8 @@
  * reports. The server and all client processes run on one simulated host, because the checkers read the state of every
  * process.
  */
-import { type Host, hasOccurred, type ProgramTypes, programs, type Scenario, scenario, seconds } from '@polder/testing';
+import { type Host, hasOccurred, type ProgramTypes, type Scenario, scenario, seconds } from '@polder/testing';
+import { programs } from '@polder/testing/internal';
 import { START_WALL_MS, sleepWithTimer, type TimerClock } from '../virtual-clock.ts';
 
 const FINISHED = 'the workload has finished';

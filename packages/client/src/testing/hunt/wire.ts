@@ -1,6 +1,6 @@
-/** Converts between etcd's protobuf messages and the requests and responses of `@polder/core/kv`. */
+/** Converts between etcd's protobuf messages and the requests and responses of core's store. */
 
-import type * as kv from '@polder/core/kv';
+import type * as kv from '@polder/core/kv/internal';
 import * as rpc from '../../generated/etcdserverpb/rpc.ts';
 import type { KeyValue } from '../../generated/mvccpb/kv.ts';
 

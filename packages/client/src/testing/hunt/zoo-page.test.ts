@@ -10,7 +10,7 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { BUGS } from '@polder/core/simulation';
+import { BUGS } from '@polder/core/protocols/internal';
 import { formatTable } from '@polder/test-support/markdown';
 import { extractTestTitles, listRepositoryPaths, mentionsId, readRepoFile, root } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { FAST_TIMING, SimulatedCluster } from '../../verification/index.ts';
+import { SimulatedCluster } from '../../verification/index.ts';
+import { FAST_TIMING } from '../../verification/protocols/store/types.ts';
 import {
   directoryIdOf,
   ELECTION_US,

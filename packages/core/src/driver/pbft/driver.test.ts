@@ -1,7 +1,8 @@
 import { expect, it, vi } from 'vitest';
 import { utf8 } from '../../base/bytes.ts';
 import { PBFT_MESSAGE_TYPES } from '../../consensus/pbft/message.ts';
-import { encodeKvRequest, KvStateMachine } from '../../kv/index.ts';
+import { encodeKvRequest } from '../../kv/codec.ts';
+import { KvStateMachine } from '../../kv/state-machine.ts';
 import { createSigner } from '../../verification/protocols/pbft/frames.ts';
 import { SimulatedDisk } from '../../verification/simulation/world/disk.ts';
 import type { DiskOperation } from '../../world/world.ts';

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
+import { drawText } from './drawing/index.ts';
 import * as checkers from './index.ts';
 
-const ENTRY_POINTS: Record<string, unknown> = checkers;
+const ENTRY_POINTS: Record<string, unknown> = { ...checkers, drawText };
 /** All exported functions except `clientOf`, which only reads a field. */
 const FUNCTIONS = Object.keys(checkers).filter(
   (name) => typeof ENTRY_POINTS[name] === 'function' && name !== 'clientOf',

@@ -15,7 +15,6 @@ import { createRandomInt, generateHistory, type RandomInt } from './clients.test
 import {
   checkLinearizable,
   formatHistory,
-  getModelByName,
   type HistoryEvent,
   LinearizabilityChecker,
   type Model,
@@ -23,6 +22,7 @@ import {
 } from './index.ts';
 import { toColumns } from './linearizable/columns.ts';
 import { KeySearch, type KeySearchResult, type SearchOptions } from './linearizable/key-search.ts';
+import { getModelByName } from './models/infer.ts';
 
 /**
  * Overrides the number of random histories per test and model. For a long run:

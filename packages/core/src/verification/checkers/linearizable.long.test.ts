@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { randomAt, scaleRandom } from '../../base/random.ts';
-import { checkLinearizable, formatHistory, type HistoryEvent, inferInitialValues, parseHistory } from './index.ts';
+import { checkLinearizable, formatHistory, type HistoryEvent, parseHistory } from './index.ts';
+import { inferInitialValues } from './models/initial-value.ts';
 
 type OperationTemplate = { f: HistoryEvent['f']; value: unknown; outcome: 'ok' | 'fail' | 'info' };
 type RandomInt = (bound: number) => number;

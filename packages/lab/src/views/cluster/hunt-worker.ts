@@ -1,5 +1,5 @@
 /** Web Worker that runs the simulation for a seed, or shrinks its failing run. */
-import { defined } from '@polder/core';
+import { defined } from '@polder/core/internal';
 import { formatTrace } from '@polder/core/simulation';
 import type { AnyScenario } from '../../engine/engine.ts';
 import { loadEngine } from '../../engine/prepare-run.ts';

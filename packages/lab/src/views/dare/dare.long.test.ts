@@ -2,7 +2,7 @@
  * Tests the Dare view: a game in which the user injects faults ("moves") and tries to make the cluster lose a confirmed
  * write. The *main button* offers the suggested next move. Another button injects a bug that makes a loss possible.
  */
-import { randomAt, scaleRandom } from '@polder/core';
+import { randomAt, scaleRandom } from '@polder/core/internal';
 import { sampleCases, seedCount } from '@polder/test-support/seeds';
 import { describe, expect, test } from 'vitest';
 import { createTestRun } from '../../engine/session.test-support.ts';

@@ -1,5 +1,6 @@
 /** Computes the guarantees and latencies of read and write quorums (R and W of N replicas). */
-import { missProbability, WarsTrials } from '@polder/core/simulation';
+import { missProbability } from '@polder/core/protocols/internal';
+import { WarsTrials } from '@polder/core/simulation';
 import { LATENCY } from './register-cluster.ts';
 
 /** The median latency in microseconds for each quorum size, starting with one replica. */

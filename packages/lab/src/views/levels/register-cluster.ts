@@ -3,7 +3,9 @@
  * whenever a replica gets a new version. The snapshot shows what a read at each consistency level would return. These
  * probe reads run in a copy of the simulation, so they have no side effects.
  */
-import { compareTags, type Level, type RegisterOutcome, type RegistersHost, type Tag } from '@polder/core/registers';
+
+import type { Level, RegisterOutcome, RegistersHost, Tag } from '@polder/core/registers';
+import { compareTags } from '@polder/core/registers/internal';
 import { type Protocol, type RegistersTypes, registers, Simulation } from '@polder/core/simulation';
 import type { Action } from './actions.ts';
 

@@ -1,5 +1,5 @@
 /** Builds the Load view's caption, which says whether and when the service recovered. */
-import type { FleetSample } from '@polder/resilience/fleet';
+import type { FleetSample } from '@polder/resilience/fleet/internal';
 import { CAPACITY, OUTAGE_FROM_MS, type Settings } from './settings.ts';
 
 export interface CaptionText {

@@ -1,5 +1,5 @@
 /** Charts the metrics of a simulated fleet of clients. The legend shows the values at the selected time. */
-import { BROWNOUT, type FleetSample } from '@polder/resilience/fleet';
+import { BROWNOUT, type FleetSample } from '@polder/resilience/fleet/internal';
 import type { ComponentChildren, JSX } from 'preact';
 import { formatCount, formatDuration } from '../format-numbers.ts';
 import { CAPACITY } from './settings.ts';

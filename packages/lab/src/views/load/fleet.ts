@@ -3,7 +3,7 @@
  * change.
  */
 
-import type { FleetSample } from '@polder/resilience/fleet';
+import type { FleetSample } from '@polder/resilience/fleet/internal';
 import { signal } from '@preact/signals';
 import { formatSettings, type Settings, toFleetOptions } from './settings.ts';
 

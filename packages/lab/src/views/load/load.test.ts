@@ -1,4 +1,4 @@
-import { simulateFleet } from '@polder/resilience/fleet';
+import { simulateFleet } from '@polder/resilience/fleet/internal';
 import { describe, expect, test } from 'vitest';
 import { formatCount, formatDuration } from '../format-numbers.ts';
 import { describeOutage } from './caption.ts';

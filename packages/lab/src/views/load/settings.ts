@@ -1,5 +1,5 @@
 /** The settings of the Load view, and their conversion to options for simulating a fleet of clients. */
-import { BROWNOUT, type FleetOptions } from '@polder/resilience/fleet';
+import { BROWNOUT, type FleetOptions } from '@polder/resilience/fleet/internal';
 
 export interface Settings {
   readonly retries: boolean;

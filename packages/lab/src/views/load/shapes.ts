@@ -1,5 +1,5 @@
 /** Converts the samples of a simulated fleet of clients to curves that share one time axis. */
-import { BROWNOUT, type FleetSample } from '@polder/resilience/fleet';
+import { BROWNOUT, type FleetSample } from '@polder/resilience/fleet/internal';
 import { formatCount, formatDuration } from '../format-numbers.ts';
 import { CAPACITY, OUTAGE_CAPACITY, OUTAGE_FROM_MS, type Settings } from './settings.ts';
 

@@ -1,6 +1,6 @@
 /** A nonlinear time axis that keeps events apart, even if they happen in quick succession. */
 
-import type { ChartClock } from '@polder/core/clocks';
+import type { ChartClock } from '@polder/core/clocks/internal';
 
 /**
  * The maximum distance between consecutive events, in axis units (steps). Below this cap, the distance grows

@@ -3,6 +3,7 @@
  * mark) per event.
  */
 import { clientOf, type HistoryEvent } from '@polder/core/checkers';
+import type { EventLog } from '@polder/core/clocks';
 import {
   type Chart,
   type ChartBar,
@@ -10,9 +11,8 @@ import {
   type ChartLane,
   type ChartTone,
   directCauses,
-  type EventLog,
   printableText,
-} from '@polder/core/clocks';
+} from '@polder/core/clocks/internal';
 import { formatOperation, truncate } from './format.ts';
 
 // ── Histories. Events are evenly spaced, because only their order matters ─ ──────────────────────────────────────────

@@ -1,6 +1,6 @@
 /** Short labels for operations. Non-printable characters from files are never shown raw. */
 import type { Operation } from '@polder/core/checkers';
-import { printableText } from '@polder/core/clocks';
+import { printableText } from '@polder/core/clocks/internal';
 
 export { printableText };
 

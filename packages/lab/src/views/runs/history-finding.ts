@@ -8,9 +8,7 @@ import {
   checkLinearizable,
   checkTransactions,
   clientOf,
-  findAlternativeModels,
   type HistoryEvent,
-  isKvHistory,
   type Operation,
   pairOperations,
   type RecordedHistory,
@@ -18,7 +16,8 @@ import {
   type Verdict,
   type Violation,
 } from '@polder/core/checkers';
-import { printableText } from '@polder/core/clocks';
+import { findAlternativeModels, isKvHistory } from '@polder/core/checkers/internal';
+import { printableText } from '@polder/core/clocks/internal';
 import { replaceUnquoted } from '../../run/replace-unquoted.ts';
 import { capitalize } from '../capitalize.ts';
 import { pluralize } from '../format-numbers.ts';

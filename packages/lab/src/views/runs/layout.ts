@@ -3,7 +3,7 @@
  * elements get a shape.
  */
 
-import type { Chart, ChartArrow, ChartBar, ChartLane, ChartMark, ChartSpan } from '@polder/core/clocks';
+import type { Chart, ChartArrow, ChartBar, ChartLane, ChartMark, ChartSpan } from '@polder/core/clocks/internal';
 import { timeAt } from './axis.ts';
 
 /** The part of the axis that is visible. */

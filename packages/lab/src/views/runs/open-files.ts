@@ -1,6 +1,6 @@
 /** The file that the Runs view shows. It stays open while the user visits other views. */
 
-import { decodeText } from '@polder/core';
+import { decodeText } from '@polder/core/internal';
 import { formatAddress } from '../../run/address.ts';
 import type { Plan } from '../../run/messages.ts';
 import { findCodePath } from '../../run/own-scenario.ts';

@@ -1,6 +1,6 @@
 /** The data that the Runs view displays for an open file. The worker computes the data, and the page draws it. */
 
-import type { Chart } from '@polder/core/clocks';
+import type { Chart } from '@polder/core/clocks/internal';
 import type { Plan } from '../../run/messages.ts';
 import type { OwnScenario } from '../../run/own-scenario.ts';
 import type { ReplayRequest } from './replay.ts';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { formatHistory, type HistoryEvent } from '@polder/core/checkers';
-import { type Chart, ChartBuilder } from '@polder/core/clocks';
+import { type Chart, ChartBuilder } from '@polder/core/clocks/internal';
 import { describe, expect, test, vi } from 'vitest';
 import { createTestRun } from '../../engine/session.test-support.ts';
 import { type ReportContent, renderReport } from '../../report/content.ts';

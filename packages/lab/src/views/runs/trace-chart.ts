@@ -3,8 +3,9 @@
  * arrows. As in Jepsen, the outcome `info` means that an operation may or may not have taken effect.
  */
 
-import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '@polder/core/clocks';
-import { type Fault, narrateStory, type StoryMoment, type StoryStep } from '@polder/core/simulation';
+import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '@polder/core/clocks/internal';
+import type { Fault, StoryStep } from '@polder/core/simulation';
+import { narrateStory, type StoryMoment } from '@polder/core/simulation/internal';
 import { replaceUnquoted } from '../../run/replace-unquoted.ts';
 import { memberName, replaceIdsWithNames } from '../../run/scene.ts';
 import { Axis } from './axis.ts';

@@ -3,7 +3,7 @@
  * and saved reports. A *mark* is the point that represents one event in the diagram.
  */
 
-import type { Chart } from '@polder/core/clocks';
+import type { Chart } from '@polder/core/clocks/internal';
 import { useComputed, useSignal, useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useRef } from 'preact/hooks';

@@ -1,13 +1,7 @@
 /** Runs seeds with an injected bug, and shrinks the first run that fails. */
-import { defined } from '@polder/core';
-import {
-  createShrinkSearch,
-  formatTrace,
-  Run,
-  type RunOptions,
-  type RunReport,
-  type Trace,
-} from '@polder/core/simulation';
+import { defined } from '@polder/core/internal';
+import { formatTrace, Run, type RunOptions, type RunReport, type Trace } from '@polder/core/simulation';
+import { createShrinkSearch } from '@polder/core/simulation/internal';
 import { partitionGroups } from '../../ring/partition.ts';
 import type { Link } from '../../run/recording.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, type WriteIndexes } from './bug-scenario.ts';

@@ -1,4 +1,4 @@
-import { BUGS } from '@polder/core/simulation';
+import { BUGS } from '@polder/core/protocols/internal';
 import { describe, expect, test } from 'vitest';
 import { toPlainText } from '../../ring/names.tsx';
 import { type Scene, sceneAt } from '../../run/scene.ts';

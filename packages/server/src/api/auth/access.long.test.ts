@@ -1,8 +1,8 @@
 /** With authentication enabled, every API that reaches the data checks the caller's permission. */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { utf8 } from '@polder/core';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { Etcd3 } from 'etcd3';

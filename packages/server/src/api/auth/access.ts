@@ -1,7 +1,7 @@
 /** Authenticates clients by token, password or certificate. */
 import { randomBytes } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
-import { ANONYMOUS, type Caller } from '@polder/core/kv';
+import { ANONYMOUS, type Caller } from '@polder/core/kv/internal';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
 import { unwrapResponse } from '../../store/kv-errors.ts';

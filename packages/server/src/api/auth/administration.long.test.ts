@@ -1,8 +1,8 @@
-import type { Permission_Type as Type } from '@polder/client/generated/authpb/auth';
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcClient } from '@polder/client/grpc/client';
-import { GrpcCode } from '@polder/client/grpc/status';
-import { utf8 } from '@polder/core';
+import type { Permission_Type as Type } from '@polder/client/internal/generated/authpb/auth';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { GrpcCode } from '@polder/client/internal/grpc/status';
+import { utf8 } from '@polder/core/internal';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { utf8 } from '@polder/core';
-import { encodeKvRequest, KvStateMachine } from '@polder/core/kv';
+import { utf8 } from '@polder/core/internal';
+import { encodeKvRequest, KvStateMachine } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, expect, test } from 'vitest';
 import { AuthCache } from './auth-cache.ts';

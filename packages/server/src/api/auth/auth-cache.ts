@@ -6,8 +6,8 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ByteWriter, PolderError } from '@polder/core';
-import { KnownUsers } from '@polder/core/kv';
+import { ByteWriter, PolderError } from '@polder/core/internal';
+import { KnownUsers } from '@polder/core/kv/internal';
 import { isError } from '../../base/errors.ts';
 import { replaceFileSync } from '../../storage/disk/temporary-files.ts';
 import type { KvMachine } from '../../store/member-store.ts';

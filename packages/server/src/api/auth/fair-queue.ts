@@ -2,7 +2,7 @@
  * A fair queue: it runs jobs one at a time, round-robin among their owners. An owner with many jobs delays mainly
  * itself.
  */
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 
 /** Default queue capacity: enough for about a minute of password checks. */
 const MAX_WAITING = 1_000;

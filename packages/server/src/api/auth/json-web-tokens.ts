@@ -3,9 +3,9 @@
  * verifies them locally, so they need no log entry and survive restarts.
  */
 import { readFileSync } from 'node:fs';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { PolderError } from '@polder/core';
-import { parseDuration } from '@polder/resilience/duration';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { PolderError } from '@polder/core/internal';
+import { parseDuration } from '@polder/resilience/duration/internal';
 import { loadSigningKeys, type SigningKeys } from './signing-keys.ts';
 
 /** The claims of a token. */

@@ -1,7 +1,7 @@
 /** Hashes and checks passwords, one at a time, so that a brute-force attack does not slow down the member's other work. */
 import { createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import { FairQueue } from './fair-queue.ts';
 
 /**

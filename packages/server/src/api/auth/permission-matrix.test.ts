@@ -4,12 +4,12 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import * as registers from '@polder/client/generated/polder/registers/v1/registers';
-import * as election from '@polder/client/generated/v3electionpb/v3election';
-import { LockRequest, UnlockRequest } from '@polder/client/generated/v3lockpb/v3lock';
-import { GrpcClient } from '@polder/client/grpc/client';
-import { utf8 } from '@polder/core';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import * as registers from '@polder/client/internal/generated/polder/registers/v1/registers';
+import * as election from '@polder/client/internal/generated/v3electionpb/v3election';
+import { LockRequest, UnlockRequest } from '@polder/client/internal/generated/v3lockpb/v3lock';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { utf8 } from '@polder/core/internal';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';

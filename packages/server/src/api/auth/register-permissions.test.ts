@@ -1,7 +1,7 @@
 /** Reading a register requires read permission, and every kind of write requires write permission. */
-import { Permission_Type as Type } from '@polder/client/generated/authpb/auth';
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { utf8 } from '@polder/core';
+import { Permission_Type as Type } from '@polder/client/internal/generated/authpb/auth';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { utf8 } from '@polder/core/internal';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';

@@ -1,6 +1,6 @@
 /** The services on a member's client port, and their per-client permission checks. */
-import { utf8 } from '@polder/core';
-import { type InternalRequest, ROOT_PROBE } from '@polder/core/kv';
+import { utf8 } from '@polder/core/internal';
+import { type InternalRequest, ROOT_PROBE } from '@polder/core/kv/internal';
 import type { RegisterRequest } from '@polder/core/registers';
 import type { RegistersClient } from '../../registers/registers-client.ts';
 import type { LeaseOperations, MembershipOperations, Store } from '../../store/store.ts';

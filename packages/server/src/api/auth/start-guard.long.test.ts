@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
-import { text, utf8 } from '@polder/core';
+import { text, utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';

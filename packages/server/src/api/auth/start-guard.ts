@@ -6,8 +6,8 @@
  */
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { equalBytes, mayVote, type Network, utf8 } from '@polder/core';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { equalBytes, mayVote, type Network, utf8 } from '@polder/core/internal';
 import { CHANNELS } from '../../base/channels.ts';
 import type { KvHost, KvMachine } from '../../store/member-store.ts';
 import { AuthCache } from './auth-cache.ts';

@@ -1,4 +1,4 @@
-import type { KvResult } from '@polder/core/kv';
+import type { KvResult } from '@polder/core/kv/internal';
 import { expect, test } from 'vitest';
 import { hashToken, Tokens } from './tokens.ts';
 

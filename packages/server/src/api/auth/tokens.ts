@@ -3,7 +3,7 @@
  * member tracks a token's idle time locally, as etcd does with simple tokens.
  */
 import { createHash } from 'node:crypto';
-import { type Caller, type KvResult, Lessor } from '@polder/core/kv';
+import { type Caller, type KvResult, Lessor } from '@polder/core/kv/internal';
 
 /** Default idle timeout of a token, in seconds. */
 export const DEFAULT_TOKEN_TTL_SECONDS = 300;

@@ -8,7 +8,7 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Network, protocolOf, utf8 } from '@polder/core';
+import { type Network, protocolOf, utf8 } from '@polder/core/internal';
 import { CHANNELS } from '../../base/channels.ts';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { Host } from '../../host/host.ts';

@@ -5,9 +5,9 @@ import {
   AlarmRequest,
   AlarmResponse,
   AlarmType,
-} from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { AUTHENTICATED_PROBE, ROOT_PROBE } from '@polder/core/kv';
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { AUTHENTICATED_PROBE, ROOT_PROBE } from '@polder/core/kv/internal';
 import type { Alarms, Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { checkPermission } from './errors.ts';

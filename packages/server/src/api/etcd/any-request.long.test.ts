@@ -11,10 +11,10 @@ import {
   RangeRequest,
   type RequestOp,
   TxnRequest,
-} from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcError } from '@polder/client/grpc/status';
-import { ByteWriter, type DiskResult, equalBytes } from '@polder/core';
-import { DurableKvStateMachine, encodeKvRequest, type KvRequest, type KvResult } from '@polder/core/kv';
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcError } from '@polder/client/internal/grpc/status';
+import { ByteWriter, type DiskResult, equalBytes } from '@polder/core/internal';
+import { DurableKvStateMachine, encodeKvRequest, type KvRequest, type KvResult } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import fc from 'fast-check';
 import { beforeEach, expect, it } from 'vitest';

@@ -3,11 +3,11 @@
 import {
   Permission_Type as PermissionType,
   type Permission as WirePermission,
-} from '@polder/client/generated/authpb/auth';
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { compareBytes } from '@polder/core';
-import { type AuthCommand, type AuthResult, type Permission, upperBound } from '@polder/core/kv';
+} from '@polder/client/internal/generated/authpb/auth';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { compareBytes } from '@polder/core/internal';
+import { type AuthCommand, type AuthResult, type Permission, upperBound } from '@polder/core/kv/internal';
 import type { Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { checkPermission, etcdError } from './errors.ts';

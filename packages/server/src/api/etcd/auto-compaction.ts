@@ -1,6 +1,6 @@
 /** Compacts the history automatically, by etcd's rules (etcd: server/etcdserver/api/v3compactor). */
-import { PolderError } from '@polder/core';
-import { parseDuration } from '@polder/resilience/duration';
+import { PolderError } from '@polder/core/internal';
+import { parseDuration } from '@polder/resilience/duration/internal';
 import type { Host } from '../../host/host.ts';
 import type { Store } from '../../store/store.ts';
 import { readProgress, writeProgress } from './compaction-progress.ts';

@@ -1,6 +1,6 @@
 /** Streams a backup for `etcdctl snapshot save`, with backpressure from the client. */
 
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import { Backup } from '../../storage/backup/backup.ts';
 import type { Store } from '../../store/store.ts';
 import type { DuplexClient, DuplexHandler } from '../grpc/server.ts';

@@ -17,10 +17,10 @@ import {
   MemberUpdateResponse,
   MoveLeaderRequest,
   MoveLeaderResponse,
-} from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { PolderError } from '@polder/core';
-import { AUTHENTICATED_PROBE } from '@polder/core/kv';
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { PolderError } from '@polder/core/internal';
+import { AUTHENTICATED_PROBE } from '@polder/core/kv/internal';
 import type { StoreMember } from '../../host/membership/cluster-members.ts';
 import type { MemberChangeById, MembershipRequest } from '../../host/membership/request.ts';
 import type { MembershipOperations, Store } from '../../store/store.ts';

@@ -1,4 +1,4 @@
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
 import { afterEach, expect, test } from 'vitest';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { PeriodicChecks } from '../../base/periodic-checks.ts';

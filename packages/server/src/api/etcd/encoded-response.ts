@@ -1,5 +1,5 @@
 /** Encodes large responses in steps, and yields to the event loop between them. */
-import type { DeleteRangeResponse, KeyValue, ResponseOp, TxnResponse } from '@polder/core/kv';
+import type { DeleteRangeResponse, KeyValue, ResponseOp, TxnResponse } from '@polder/core/kv/internal';
 import { runInSteps } from '../../store/long-reads.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
 import {

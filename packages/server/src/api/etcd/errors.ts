@@ -1,8 +1,8 @@
 /** Translates the store's errors into etcd's codes and messages (etcd: api/v3rpc/rpctypes/error.go). */
 
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { PolderError } from '@polder/core';
-import { type InternalRequest, KV_ERRORS, type KvErrorCode } from '@polder/core/kv';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { PolderError } from '@polder/core/internal';
+import { type InternalRequest, KV_ERRORS, type KvErrorCode } from '@polder/core/kv/internal';
 import { KvError } from '../../store/kv-errors.ts';
 import type { Store } from '../../store/store.ts';
 import { DEADLINE_EXCEEDED, STORE_DAMAGED, TIMED_OUT } from '../grpc/final-status.ts';

@@ -1,4 +1,4 @@
-import { type InternalRequest, isReadOnly, type KvResponse } from '@polder/core/kv';
+import { type InternalRequest, isReadOnly, type KvResponse } from '@polder/core/kv/internal';
 import { unwrapResponse } from '../../store/kv-errors.ts';
 import type { Store } from '../../store/store.ts';
 import { toEtcdError } from './errors.ts';

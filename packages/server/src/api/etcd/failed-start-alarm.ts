@@ -1,7 +1,7 @@
 /** Raises the CORRUPT alarm for a member that finds corruption during startup, before its `AlarmTracker` exists. */
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { LOG_DAMAGE, PolderError, protocolOf, STATE_DAMAGE, utf8 } from '@polder/core';
+import { LOG_DAMAGE, PolderError, protocolOf, STATE_DAMAGE, utf8 } from '@polder/core/internal';
 import { CHANNELS } from '../../base/channels.ts';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import { optionsToRejoin } from '../../host/membership/self-replacement.ts';

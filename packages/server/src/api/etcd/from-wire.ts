@@ -1,4 +1,4 @@
-/** Converts etcd's requests from their generated types to the types of `@polder/core/kv`. */
+/** Converts etcd's requests from their generated types to the types of core's store. */
 
 import {
   RangeRequest_SortOrder as Order,
@@ -11,8 +11,8 @@ import {
   type PutRequest as WirePut,
   type RangeRequest as WireRange,
   type TxnRequest as WireTxn,
-} from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import {
   type Compare,
   type DeleteRangeRequest,
@@ -21,7 +21,7 @@ import {
   type RangeRequest,
   type RequestOp,
   type TxnRequest,
-} from '@polder/core/kv';
+} from '@polder/core/kv/internal';
 
 const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 

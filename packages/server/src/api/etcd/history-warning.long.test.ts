@@ -1,4 +1,4 @@
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
 import { expect, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';

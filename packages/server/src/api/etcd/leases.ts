@@ -10,8 +10,8 @@ import {
   LeaseRevokeResponse,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
-} from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import type { LeaseOperations, Store } from '../../store/store.ts';
 import type { DuplexClient, DuplexHandler, GrpcMethod } from '../grpc/server.ts';
 import { toEtcdError } from './errors.ts';

@@ -1,5 +1,5 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
 import { beforeEach, expect, it } from 'vitest';
 import type { LeaseOperations } from '../../store/store.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';

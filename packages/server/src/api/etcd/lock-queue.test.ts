@@ -1,5 +1,5 @@
-import { utf8 } from '@polder/core';
-import type { KvRequest } from '@polder/core/kv';
+import { utf8 } from '@polder/core/internal';
+import type { KvRequest } from '@polder/core/kv/internal';
 import { expect, it } from 'vitest';
 import type { ProposeOptions } from '../../host/calls.ts';
 import type { LeaseOperations, StoreResponse } from '../../store/store.ts';

@@ -3,8 +3,7 @@
  * attached to its owner's lease. The owner of the oldest key holds the lock until the key is deleted.
  */
 
-import { utf8 } from '@polder/core';
-import { concatBytes } from '@polder/core/internal';
+import { concatBytes, utf8 } from '@polder/core/internal';
 import {
   type Compare,
   type KeyRange,
@@ -16,7 +15,7 @@ import {
   type RequestOp,
   type TxnResponse,
   upperBound,
-} from '@polder/core/kv';
+} from '@polder/core/kv/internal';
 import type { LeaseOperations, Store } from '../../store/store.ts';
 import { CompactedError, WatchedEvents } from '../../store/watched-events.ts';
 import { toEtcdError } from './errors.ts';

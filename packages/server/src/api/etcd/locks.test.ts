@@ -12,10 +12,10 @@ import {
   LeaderResponse,
   ProclaimRequest,
   ResignRequest,
-} from '@polder/client/generated/v3electionpb/v3election';
-import { LockRequest, LockResponse, UnlockRequest } from '@polder/client/generated/v3lockpb/v3lock';
-import { GrpcClient } from '@polder/client/grpc/client';
-import { text, utf8 } from '@polder/core';
+} from '@polder/client/internal/generated/v3electionpb/v3election';
+import { LockRequest, LockResponse, UnlockRequest } from '@polder/client/internal/generated/v3lockpb/v3lock';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { text, utf8 } from '@polder/core/internal';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
 

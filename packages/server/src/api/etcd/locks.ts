@@ -1,6 +1,6 @@
 /** Serves etcd's Lock and Election services, for clients without their own implementation. */
 
-import type { ResponseHeader } from '@polder/client/generated/etcdserverpb/rpc';
+import type { ResponseHeader } from '@polder/client/internal/generated/etcdserverpb/rpc';
 import {
   CampaignRequest,
   CampaignResponse,
@@ -11,10 +11,15 @@ import {
   ProclaimResponse,
   ResignRequest,
   ResignResponse,
-} from '@polder/client/generated/v3electionpb/v3election';
-import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from '@polder/client/generated/v3lockpb/v3lock';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { NO_LEASE } from '@polder/core/kv';
+} from '@polder/client/internal/generated/v3electionpb/v3election';
+import {
+  LockRequest,
+  LockResponse,
+  UnlockRequest,
+  UnlockResponse,
+} from '@polder/client/internal/generated/v3lockpb/v3lock';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { NO_LEASE } from '@polder/core/kv/internal';
 import type { LeaseOperations, Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { type ResponseStream, serverStream } from '../grpc/server-stream.ts';

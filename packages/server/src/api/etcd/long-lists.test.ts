@@ -2,9 +2,9 @@
  * Responses with more than a thousand items use a separate encoder. These tests check that encoder's output with the
  * generated protobuf decoders.
  */
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcClient } from '@polder/client/grpc/client';
-import { text, utf8 } from '@polder/core';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { text, utf8 } from '@polder/core/internal';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';

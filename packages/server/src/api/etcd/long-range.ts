@@ -4,8 +4,8 @@
  * unbuffered remainder as fast as the client consumes it.
  */
 import { performance } from 'node:perf_hooks';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import type { KeyValue, LongRange, PairStream } from '@polder/core/kv';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import type { KeyValue, LongRange, PairStream } from '@polder/core/kv/internal';
 import { containerLimitBytes } from '../../base/memory-limit.ts';
 import { runExclusively, runInSteps } from '../../store/long-reads.ts';
 import type { LongResponse } from '../grpc/long-response.ts';

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { connect } from 'node:http2';
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcClient } from '@polder/client/grpc/client';
-import { frameMessage } from '@polder/client/grpc/frame';
-import { text, utf8 } from '@polder/core';
-import type { RangeRequest, RequestOp } from '@polder/core/kv';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { frameMessage } from '@polder/client/internal/grpc/frame';
+import { text, utf8 } from '@polder/core/internal';
+import type { RangeRequest, RequestOp } from '@polder/core/kv/internal';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import type { LongResponse } from '../grpc/long-response.ts';

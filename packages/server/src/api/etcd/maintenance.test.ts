@@ -4,9 +4,9 @@ import {
   HashKVResponse,
   HashResponse,
   SnapshotResponse,
-} from '@polder/client/generated/etcdserverpb/rpc';
-import { utf8 } from '@polder/core';
-import type { KvRequest } from '@polder/core/kv';
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { utf8 } from '@polder/core/internal';
+import type { KvRequest } from '@polder/core/kv/internal';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';

@@ -9,9 +9,9 @@ import {
   HashKVResponse,
   HashRequest,
   HashResponse,
-} from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { VersionsHash } from '@polder/core/kv';
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { VersionsHash } from '@polder/core/kv/internal';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import type { Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';

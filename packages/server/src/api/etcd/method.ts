@@ -1,8 +1,8 @@
 /** Builds gRPC methods from typed handlers. Also builds the header that is common to all etcd responses. */
 import { BinaryReader } from '@bufbuild/protobuf/wire';
-import type { MessageFns, ResponseHeader } from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { ROOT_PROBE } from '@polder/core/kv';
+import type { MessageFns, ResponseHeader } from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { ROOT_PROBE } from '@polder/core/kv/internal';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { Store } from '../../store/store.ts';
 import type { LongResponse } from '../grpc/long-response.ts';

@@ -1,5 +1,5 @@
-import { LeaderRequest, LeaderResponse } from '@polder/client/generated/v3electionpb/v3election';
-import { assert, text, utf8 } from '@polder/core';
+import { LeaderRequest, LeaderResponse } from '@polder/client/internal/generated/v3electionpb/v3election';
+import { assert, text, utf8 } from '@polder/core/internal';
 import { expect, test } from 'vitest';
 import type { LeaseOperations } from '../../store/store.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';

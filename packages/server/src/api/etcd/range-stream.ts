@@ -3,9 +3,9 @@
  * header, `more` and `count`. Unlike `Range`, it needs no total length up front, so it reads the range only once.
  */
 import { performance } from 'node:perf_hooks';
-import { RangeRequest as WireRange } from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import type { KeyValue, LongRange, RangeRequest, RangeResponse } from '@polder/core/kv';
+import { RangeRequest as WireRange } from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import type { KeyValue, LongRange, RangeRequest, RangeResponse } from '@polder/core/kv/internal';
 import { unwrapResponse } from '../../store/kv-errors.ts';
 import { runInSteps } from '../../store/long-reads.ts';
 import type { Store } from '../../store/store.ts';

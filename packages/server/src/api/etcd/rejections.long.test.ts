@@ -1,5 +1,5 @@
-import { AlarmRequest, StatusRequest } from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcClient } from '@polder/client/grpc/client';
+import { AlarmRequest, StatusRequest } from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
 import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { freePort } from '@polder/test-support/ports';
 import { expect, test } from 'vitest';

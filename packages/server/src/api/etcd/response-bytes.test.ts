@@ -1,6 +1,11 @@
-import { PutResponse, RangeResponse, SnapshotResponse, WatchResponse } from '@polder/client/generated/etcdserverpb/rpc';
-import { Event_EventType as EventType } from '@polder/client/generated/mvccpb/kv';
-import type { KeyValue, WatchEvent } from '@polder/core/kv';
+import {
+  PutResponse,
+  RangeResponse,
+  SnapshotResponse,
+  WatchResponse,
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { Event_EventType as EventType } from '@polder/client/internal/generated/mvccpb/kv';
+import type { KeyValue, WatchEvent } from '@polder/core/kv/internal';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ETCD_VERSION } from './errors.ts';

@@ -2,8 +2,14 @@
  * Encodes put, range and watch responses, which are most of the traffic. The generated protobuf code produces the same
  * bytes but takes several times as long, because it converts each number to a bigint.
  */
-import { ByteWriter, utf8 } from '@polder/core';
-import { type KeyValue, NO_LEASE, type PutResponse, type RangeResponse, type WatchEvent } from '@polder/core/kv';
+import { ByteWriter, utf8 } from '@polder/core/internal';
+import {
+  type KeyValue,
+  NO_LEASE,
+  type PutResponse,
+  type RangeResponse,
+  type WatchEvent,
+} from '@polder/core/kv/internal';
 import { ETCD_VERSION } from './errors.ts';
 
 /** Fields of `ResponseHeader`. */

@@ -13,14 +13,20 @@ import {
   StatusResponse,
   TxnRequest,
   TxnResponse,
-} from '@polder/client/generated/etcdserverpb/rpc';
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
 import {
   HealthCheckRequest,
   HealthCheckResponse,
   HealthCheckResponse_ServingStatus as Serving,
-} from '@polder/client/generated/grpc/health/v1/health';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { AUTHENTICATED_PROBE, isReadOnly, isSerializable, type KvRequest, type KvResponse } from '@polder/core/kv';
+} from '@polder/client/internal/generated/grpc/health/v1/health';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import {
+  AUTHENTICATED_PROBE,
+  isReadOnly,
+  isSerializable,
+  type KvRequest,
+  type KvResponse,
+} from '@polder/core/kv/internal';
 import { unwrapResponse } from '../../store/kv-errors.ts';
 import type { LeaseOperations, MembershipOperations, StartedRead, Store } from '../../store/store.ts';
 import type { LongResponse } from '../grpc/long-response.ts';

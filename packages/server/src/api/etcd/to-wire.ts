@@ -7,8 +7,8 @@ import type {
   PutResponse as WirePut,
   RangeResponse as WireRange,
   TxnResponse as WireTxn,
-} from '@polder/client/generated/etcdserverpb/rpc';
-import type { KeyValue as WireKeyValue } from '@polder/client/generated/mvccpb/kv';
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
+import type { KeyValue as WireKeyValue } from '@polder/client/internal/generated/mvccpb/kv';
 import type {
   DeleteRangeResponse,
   KeyValue,
@@ -16,7 +16,7 @@ import type {
   RangeResponse,
   ResponseOp,
   TxnResponse,
-} from '@polder/core/kv';
+} from '@polder/core/kv/internal';
 
 export function rangeToWire(response: RangeResponse, header: ResponseHeader): WireRange {
   return { header, kvs: response.kvs.map(keyValueToWire), more: response.more, count: BigInt(response.count) };

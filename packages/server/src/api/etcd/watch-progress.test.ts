@@ -1,6 +1,6 @@
 import { setImmediate as nextTick } from 'node:timers/promises';
-import { WatchCreateRequest, WatchRequest, WatchResponse } from '@polder/client/generated/etcdserverpb/rpc';
-import { utf8 } from '@polder/core';
+import { WatchCreateRequest, WatchRequest, WatchResponse } from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { utf8 } from '@polder/core/internal';
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { WatchStream } from './watch-stream.ts';

@@ -1,5 +1,5 @@
-import { WatchRequest, WatchResponse } from '@polder/client/generated/etcdserverpb/rpc';
-import { utf8 } from '@polder/core';
+import { WatchRequest, WatchResponse } from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { utf8 } from '@polder/core/internal';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import type { DuplexHandler } from '../grpc/server.ts';

@@ -5,9 +5,9 @@ import {
   type WatchCreateRequest,
   WatchRequest,
   WatchResponse,
-} from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { compareBytes, PolderError } from '@polder/core';
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { compareBytes, PolderError } from '@polder/core/internal';
 import {
   type InternalRequest,
   isCorruptStore,
@@ -19,7 +19,7 @@ import {
   type WatchBatch,
   type WatchEvent,
   type WatchOptions,
-} from '@polder/core/kv';
+} from '@polder/core/kv/internal';
 import type { Store } from '../../store/store.ts';
 import { UniqueQueue } from '../../store/unique-queue.ts';
 import type { DuplexClient } from '../grpc/server.ts';

@@ -1,6 +1,6 @@
 /** The time of one call, for gRPC and for the JSON gateway: its deadline, and its wait for a turn. */
 import { performance } from 'node:perf_hooks';
-import { parseGrpcTimeout } from '@polder/client/grpc/status';
+import { parseGrpcTimeout } from '@polder/client/internal/grpc/status';
 import type { FindScheduler } from '../scheduling.ts';
 import { serverTimeoutMs } from './final-status.ts';
 

@@ -1,5 +1,5 @@
 /** Tells a cluster from others: by the id of its name, and from namesakes by the random id that its members share. */
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import { isFinalRandomId, toRandomId } from '@polder/core/internal';
 import { encodeHeaders } from './http2/hpack.ts';
 

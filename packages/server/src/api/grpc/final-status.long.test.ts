@@ -1,11 +1,15 @@
 /** Tests the final status of failed calls, as seen by a client whose deadline timer never fires. */
 import { type ClientHttp2Session, connect, constants, type IncomingHttpHeaders } from 'node:http2';
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { CampaignRequest, LeaderRequest, ResignRequest } from '@polder/client/generated/v3electionpb/v3election';
-import { LockRequest, UnlockRequest } from '@polder/client/generated/v3lockpb/v3lock';
-import { frameMessage } from '@polder/client/grpc/frame';
-import { decodeGrpcMessage, GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { PolderError, utf8 } from '@polder/core';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import {
+  CampaignRequest,
+  LeaderRequest,
+  ResignRequest,
+} from '@polder/client/internal/generated/v3electionpb/v3election';
+import { LockRequest, UnlockRequest } from '@polder/client/internal/generated/v3lockpb/v3lock';
+import { frameMessage } from '@polder/client/internal/grpc/frame';
+import { decodeGrpcMessage, GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { PolderError, utf8 } from '@polder/core/internal';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { LeaseOperations, MembershipOperations } from '../../store/store.ts';
 import { MEMBER_ID, MemoryStore } from '../../testing/memory-store.ts';

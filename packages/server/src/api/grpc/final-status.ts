@@ -5,8 +5,8 @@
  * therefore get neither code. It gets etcd's "request timed out" instead. On that error, the Go client retries only
  * idempotent calls.
  */
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { isCorruptStore } from '@polder/core/kv';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { isCorruptStore } from '@polder/core/kv/internal';
 import { clampTimerMs } from '../../base/clock.ts';
 import { getMethodTraits } from '../../host/methods.ts';
 

@@ -1,11 +1,11 @@
 /** Tests invalid gRPC and etcd calls, and store failures, through Node's HTTP/2 client. */
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect, type IncomingHttpHeaders, type OutgoingHttpHeaders } from 'node:http2';
-import { PutRequest, TxnRequest } from '@polder/client/generated/etcdserverpb/rpc';
-import { HealthCheckRequest } from '@polder/client/generated/grpc/health/v1/health';
-import { frameMessage } from '@polder/client/grpc/frame';
-import { GrpcCode } from '@polder/client/grpc/status';
-import { utf8 } from '@polder/core';
+import { PutRequest, TxnRequest } from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { HealthCheckRequest } from '@polder/client/internal/generated/grpc/health/v1/health';
+import { frameMessage } from '@polder/client/internal/grpc/frame';
+import { GrpcCode } from '@polder/client/internal/grpc/status';
+import { utf8 } from '@polder/core/internal';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { type ClientListener, startClientListener } from '../http/listener.ts';

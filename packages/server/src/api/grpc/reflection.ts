@@ -1,8 +1,8 @@
 import {
   ServerReflectionRequest,
   ServerReflectionResponse,
-} from '@polder/client/generated/grpc/reflection/v1/reflection';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+} from '@polder/client/internal/generated/grpc/reflection/v1/reflection';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import { descriptors } from '../../generated/descriptors.ts';
 import type { GrpcMethod } from './server.ts';
 

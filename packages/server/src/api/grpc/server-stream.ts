@@ -1,5 +1,5 @@
 /** Serves server-streaming methods, with backpressure from the client. */
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import type { DuplexClient, DuplexHandler, GrpcMethod } from './server.ts';
 
 export interface ResponseStream {

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { performance } from 'node:perf_hooks';
-import { frameMessage } from '@polder/client/grpc/frame';
+import { frameMessage } from '@polder/client/internal/grpc/frame';
 import { expect, test } from 'vitest';
 import { ServerConnection } from './http2/connection.ts';
 import { Flag, FrameType } from './http2/frames.ts';

@@ -1,7 +1,7 @@
 /** Authenticates clients. Each client gets services that enforce the authenticated user's permissions. */
 
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { ANONYMOUS, type Caller, isCorruptStore } from '@polder/core/kv';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { ANONYMOUS, type Caller, isCorruptStore } from '@polder/core/kv/internal';
 import type { AccessControl, Requester } from '../auth/access.ts';
 import type { Services } from '../auth/services.ts';
 import { authMethods } from '../etcd/auth.ts';

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import type { Exposition } from '../../metrics/exposition.ts';
 import { openFilesLimit } from '../../metrics/process-metrics.ts';
 import { connectionKey } from '../../transport/tls/server.ts';

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect, constants } from 'node:http2';
 import { connect as connectTcp, type Socket } from 'node:net';
-import { RangeRequest } from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcClient } from '@polder/client/grpc/client';
-import { frameMessage } from '@polder/client/grpc/frame';
-import { utf8 } from '@polder/core';
+import { RangeRequest } from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { frameMessage } from '@polder/client/internal/grpc/frame';
+import { utf8 } from '@polder/core/internal';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { type ClientListener, startClientListener } from './listener.ts';

@@ -3,8 +3,8 @@
  * can reach the store.
  */
 import { isIP } from 'node:net';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { PolderError } from '@polder/core';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { PolderError } from '@polder/core/internal';
 import { isEncrypted } from '../../transport/tls/node-tls.ts';
 import type { HttpRequest, HttpResponse } from './exchange.ts';
 

@@ -1,4 +1,4 @@
-import { BYZANTINE_FAULTS, PolderError } from '@polder/core';
+import { BYZANTINE_FAULTS, PolderError } from '@polder/core/internal';
 import type { LinkRule } from '../../transport/link-faults.ts';
 
 const MAX_RULES = 256;

@@ -3,14 +3,19 @@ import { connect as connectHttp2, constants, createServer, type IncomingHttpHead
 import { type AddressInfo, connect } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { gzipSync } from 'node:zlib';
-import { PutRequest, PutResponse, RangeRequest, RangeResponse } from '@polder/client/generated/etcdserverpb/rpc';
+import {
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
 import {
   ServerReflectionRequest,
   ServerReflectionResponse,
-} from '@polder/client/generated/grpc/reflection/v1/reflection';
-import { GrpcClient } from '@polder/client/grpc/client';
-import { FrameReader, frameMessage, MAX_MESSAGE_BYTES } from '@polder/client/grpc/frame';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+} from '@polder/client/internal/generated/grpc/reflection/v1/reflection';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { FrameReader, frameMessage, MAX_MESSAGE_BYTES } from '@polder/client/internal/grpc/frame';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { type ClientListener, startClientListener } from './listener.ts';

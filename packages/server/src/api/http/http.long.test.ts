@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import type { LinkRule } from '../../transport/link-faults.ts';

@@ -1,6 +1,6 @@
 /** The HTTP/2 connections of one port. */
 import type { Socket } from 'node:net';
-import { KeepAlive, SERVER_TIMING } from '@polder/client/grpc/keep-alive';
+import { KeepAlive, SERVER_TIMING } from '@polder/client/internal/grpc/keep-alive';
 import { ServerConnection } from '../grpc/http2/connection.ts';
 import type { ServerStream } from '../grpc/http2/stream.ts';
 

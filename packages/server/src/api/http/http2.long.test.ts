@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { request as requestHttp1 } from 'node:http';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, type IncomingHttpHeaders } from 'node:http2';
 import { connect as connectTls } from 'node:tls';
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
 import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';

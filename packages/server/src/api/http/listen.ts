@@ -1,5 +1,5 @@
 import type { Server } from 'node:net';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 
 /** Starts the server on this address. Throws `PortInUse` or `CannotListen`. */
 export function listen(server: Server, host: string, port: number): Promise<void> {

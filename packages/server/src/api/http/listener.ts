@@ -4,7 +4,7 @@
  */
 import type { Server as HttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
-import { maxMessageBytes } from '@polder/client/grpc/frame';
+import { maxMessageBytes } from '@polder/client/internal/grpc/frame';
 import type { MetricSource } from '../../metrics/exposition.ts';
 import { GrpcMetrics } from '../../metrics/grpc-metrics.ts';
 import type { StorageUsage } from '../../storage/lmdb-storage.ts';

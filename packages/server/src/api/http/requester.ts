@@ -1,7 +1,7 @@
 /** Extracts the data needed to authenticate a gRPC or plain HTTP request. */
 import { timingSafeEqual } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { certificateProof, PROOF_HEADER } from '@polder/client/grpc/certificate-proof';
+import { certificateProof, PROOF_HEADER } from '@polder/client/internal/grpc/certificate-proof';
 import type { Certificates } from '../../transport/tls/certificates.ts';
 import { isEncrypted } from '../../transport/tls/node-tls.ts';
 import type { Requester } from '../auth/access.ts';

@@ -1,6 +1,6 @@
 /** Routes the HTTP requests that are not gRPC calls. */
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { PolderError } from '@polder/core';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
+import { PolderError } from '@polder/core/internal';
 import { MEMBERSHIP_PATH, parseMembershipCall } from '../../host/membership/request.ts';
 import { formatMetrics, type MetricSource } from '../../metrics/exposition.ts';
 import { withCallerContext } from '../../metrics/tracing.ts';

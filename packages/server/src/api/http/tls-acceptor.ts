@@ -3,7 +3,7 @@
  * whichever it speaks.
  */
 import type { Socket } from 'node:net';
-import { GrpcCode } from '@polder/client/grpc/status';
+import { GrpcCode } from '@polder/client/internal/grpc/status';
 import type { Certificates } from '../../transport/tls/certificates.ts';
 import { createTlsServer } from '../../transport/tls/server.ts';
 import { ServerConnection } from '../grpc/http2/connection.ts';

@@ -3,7 +3,7 @@ import { get } from 'node:https';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
-import { type ClientCredentials, GrpcClient } from '@polder/client/grpc/client';
+import { type ClientCredentials, GrpcClient } from '@polder/client/internal/grpc/client';
 import { type IssuedFiles, TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';

@@ -1,7 +1,7 @@
 /** Tests etcd's Watch API. The test client prints each pair as `key=value (createRevision modRevision version)`. */
 import { connect, constants } from 'node:http2';
-import { frameMessage } from '@polder/client/grpc/frame';
-import { utf8 } from '@polder/core';
+import { frameMessage } from '@polder/client/internal/grpc/frame';
+import { utf8 } from '@polder/core/internal';
 import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ETCD_WATCH_TRANSCRIPTS } from '../../testing/etcd-watch-transcripts.ts';

@@ -1,5 +1,5 @@
-import { Failure, Failure_Outcome } from '@polder/client/generated/polder/registers/v1/registers';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { Failure, Failure_Outcome } from '@polder/client/internal/generated/polder/registers/v1/registers';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import { RegisterError } from '../../registers/error.ts';
 
 /**

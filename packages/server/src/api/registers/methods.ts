@@ -16,8 +16,9 @@ import {
   Level as WireLevel,
   WriteRequest,
   WriteResponse,
-} from '@polder/client/generated/polder/registers/v1/registers';
-import { DEFAULT_TIMEOUT_US, type Level } from '@polder/core/registers';
+} from '@polder/client/internal/generated/polder/registers/v1/registers';
+import type { Level } from '@polder/core/registers';
+import { DEFAULT_TIMEOUT_US } from '@polder/core/registers/internal';
 import { invalidRequest, RegisterError } from '../../registers/error.ts';
 import type { RegistersClient, RegisterWriteResult } from '../../registers/registers-client.ts';
 import type { Store } from '../../store/store.ts';

@@ -1,4 +1,4 @@
-import { PolderError, utf8 } from '@polder/core';
+import { PolderError, utf8 } from '@polder/core/internal';
 import type { Store } from '../../store/store.ts';
 
 /**

@@ -1,12 +1,7 @@
 import { afterAll, expect, it } from 'vitest';
-import {
-  CausalService,
-  LocalNetwork,
-  resetPassword,
-  startMember,
-  startReplicated,
-  writeEtcdFile,
-} from '../../index.ts';
+import { CausalService, LocalNetwork, startMember, startReplicated } from '../../index.ts';
+import { writeEtcdFile } from '../../storage/backup/etcd-file.ts';
+import { resetPassword } from './reset-password.ts';
 
 /** Disables type checking for a value, to mimic a JavaScript caller that passes the wrong type. */
 const untyped = (value?: unknown) => value as never;

@@ -1,6 +1,5 @@
 /** A whole cluster inside one process, without ports or files, for learning and for tests. */
-import { PolderError } from '@polder/core';
-import { type LogRow, listLog } from '@polder/core/internal';
+import { type LogRow, listLog, PolderError } from '@polder/core/internal';
 import type { StoreCommand } from '@polder/core/kv/internal';
 import { ANYTHING, checkArgument, createValidator, DURATION, fields, WAIT_OPTIONS } from '../../base/arguments.ts';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';

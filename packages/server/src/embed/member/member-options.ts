@@ -1,5 +1,5 @@
-import { HIGHEST_LIMITS } from '@polder/core/kv';
-import { parseDuration } from '@polder/resilience/duration';
+import { HIGHEST_LIMITS } from '@polder/core/kv/internal';
+import { parseDuration } from '@polder/resilience/duration/internal';
 import { parseOrigin } from '../../api/http/cors.ts';
 import {
   ANYTHING,

@@ -1,8 +1,15 @@
 /** Recovers administrative access when nobody can log in, by creating a root user or resetting a user's password. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { GrpcError } from '@polder/client/grpc/status';
-import { type AuthCommand, type AuthResult, KV_ERRORS, type KvErrorCode, type KvResult, ROOT } from '@polder/core/kv';
+import { GrpcError } from '@polder/client/internal/grpc/status';
+import {
+  type AuthCommand,
+  type AuthResult,
+  KV_ERRORS,
+  type KvErrorCode,
+  type KvResult,
+  ROOT,
+} from '@polder/core/kv/internal';
 import { PasswordHasher } from '../../api/auth/passwords.ts';
 import { checkArgument, objectWith, SIGNAL, type Validator, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';

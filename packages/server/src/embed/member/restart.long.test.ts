@@ -1,6 +1,6 @@
 /** Tests what callers see right after a member's restart, through each API. */
 import { join } from 'node:path';
-import { text, utf8 } from '@polder/core';
+import { text, utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';

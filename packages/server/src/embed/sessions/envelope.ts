@@ -1,5 +1,5 @@
 /** Encodes the envelope that wraps a user's command in a log entry. The envelope carries the session data. */
-import { ByteReader, ByteWriter, PolderError } from '@polder/core';
+import { ByteReader, ByteWriter, PolderError } from '@polder/core/internal';
 
 /** `plain` is a command outside any session. `once` is a session's command, deduplicated by its sequence number. */
 export type Envelope =

@@ -1,4 +1,4 @@
-import { crc32c, PolderError } from '@polder/core';
+import { crc32c, PolderError } from '@polder/core/internal';
 import { checkArgument, fields, WAIT_OPTIONS } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
 import type { CallOptions, WithPosition } from '../../host/calls.ts';

@@ -1,4 +1,4 @@
-import { ByteReader } from '@polder/core';
+import { ByteReader } from '@polder/core/internal';
 import { expect, it } from 'vitest';
 import { SessionRecords } from './session-records.ts';
 

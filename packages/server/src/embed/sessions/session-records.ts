@@ -3,7 +3,7 @@
  * depends only on the log, so all members reach the same verdict. Sessions never expire by time, because the members'
  * clocks could disagree about the expiry.
  */
-import { type ByteReader, ByteWriter, type Entry } from '@polder/core';
+import { type ByteReader, ByteWriter, type Entry } from '@polder/core/internal';
 
 /** Identifies a process by its member id and its incarnation number (`boot`). */
 export type Origin = Pick<NonNullable<Entry['origin']>, 'member' | 'boot'>;

@@ -14,7 +14,7 @@ import {
   SnapshotEncoder,
   type SnapshotId,
   snapshotFile,
-} from '@polder/core';
+} from '@polder/core/internal';
 import { COUNT, checkArgument, FUNCTION, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { Backup, checksumOfBackup, readBackup } from '../../storage/backup/backup.ts';

@@ -1,5 +1,5 @@
 /** Encodes commands for the log. A command that would fail on every member is rejected here, before it is committed. */
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
 import { OperationError } from '../../base/errors.ts';
 import { encodePlain, unwrapPlain } from '../sessions/envelope.ts';
 import { ignoreRejection } from './callbacks.ts';

@@ -4,8 +4,7 @@
  * exposes an incomplete snapshot, or a result that depends on more than the state and the command. It costs two
  * snapshots and a restore per command.
  */
-import { equalBytes, PolderError, text } from '@polder/core';
-import { concatBytes } from '@polder/core/internal';
+import { concatBytes, equalBytes, PolderError, text } from '@polder/core/internal';
 import { requireFinished, requireSync } from './callbacks.ts';
 import { encodeAll, type StateCodec } from './codec/codec.ts';
 import { isExtendedFormat } from './codec/exact-decoding.ts';

@@ -7,6 +7,7 @@ import {
   assert,
   type ByteReader,
   ByteWriter,
+  concatBytes,
   crc32c,
   type Entry,
   PolderError,
@@ -14,8 +15,7 @@ import {
   readFormat,
   SessionTable,
   writeFormat,
-} from '@polder/core';
-import { concatBytes } from '@polder/core/internal';
+} from '@polder/core/internal';
 import { classifyError } from '../../base/system-errors.ts';
 import { decodeEnvelope, type Envelope } from '../sessions/envelope.ts';
 import { type DedupVerdict, isSameProcess, type Origin, SessionRecords } from '../sessions/session-records.ts';

@@ -2,7 +2,7 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
-import { protocolOf } from '@polder/core';
+import { protocolOf } from '@polder/core/internal';
 import type { Host } from '../../host/host.ts';
 import { type AnyRequests } from '../../host/requests.ts';
 import { type Exposition, formatMetrics } from '../../metrics/exposition.ts';

@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import { argumentChecks, PolderError } from '@polder/core';
+import { argumentChecks, PolderError } from '@polder/core/internal';
 import { ignoreRejection } from './callbacks.ts';
 
 /**

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, encodeVersionUpgrade } from '@polder/core';
+import { ByteReader, ByteWriter, encodeVersionUpgrade } from '@polder/core/internal';
 import { expect, it } from 'vitest';
 import { type Envelope, encodeEnvelope } from '../sessions/envelope.ts';
 import { jsonCodec, stateCodec } from './codec/codec.ts';

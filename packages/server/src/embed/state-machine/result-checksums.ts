@@ -4,7 +4,7 @@
  */
 import { join, resolve } from 'node:path';
 import { types } from 'node:util';
-import { crc32c, type Entry, PolderError, utf8 } from '@polder/core';
+import { crc32c, type Entry, PolderError, utf8 } from '@polder/core/internal';
 import type { Host } from '../../host/host.ts';
 import { readChecksummedJson, writeChecksummedJson } from '../../storage/disk/checksummed-json.ts';
 import { ignoreRejection, isThenable } from './callbacks.ts';

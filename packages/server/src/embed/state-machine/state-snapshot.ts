@@ -4,8 +4,15 @@
  * The lengths come first, so the whole state must be encoded before `read` can return the first byte. Each call of
  * `prepare` encodes a small part, and returns whether the encoding is finished.
  */
-import { assert, ByteReader, ByteWriter, PolderError, type SnapshotSource, type SnapshotStage } from '@polder/core';
-import { concatBytes } from '@polder/core/internal';
+import {
+  assert,
+  ByteReader,
+  ByteWriter,
+  concatBytes,
+  PolderError,
+  type SnapshotSource,
+  type SnapshotStage,
+} from '@polder/core/internal';
 import { asError } from '../../base/errors.ts';
 import type { StateDecoding } from './codec/json-decoding.ts';
 import { EMPTY_BYTES, type StateEncoding } from './codec/json-encoding.ts';

@@ -1,4 +1,4 @@
-import { RulesVersion, utf8 } from '@polder/core';
+import { RulesVersion, utf8 } from '@polder/core/internal';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { CHANNELS } from '../../base/channels.ts';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import { shellQuote } from '@polder/client/membership';
-import { type Configuration, type ConfiguredMember, defined, isUnclaimed, PolderError } from '@polder/core';
+import { shellQuote } from '@polder/client/internal/membership';
+import { type Configuration, type ConfiguredMember, defined, isUnclaimed, PolderError } from '@polder/core/internal';
 import { OperationError } from '../../base/errors.ts';
 import type { Identity } from '../../storage/disk/identity.ts';
 import type { Hello } from '../../transport/handshake.ts';

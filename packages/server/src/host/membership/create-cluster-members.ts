@@ -1,4 +1,4 @@
-import { protocolOf } from '@polder/core';
+import { protocolOf } from '@polder/core/internal';
 import { FileDisk } from '../../storage/disk/file-disk.ts';
 import type { MemoryDisk } from '../../storage/memory-disk.ts';
 import { getUrlScheme, type ResolvedOptions, withDefaultAddresses } from '../options.ts';

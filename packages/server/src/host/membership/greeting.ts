@@ -1,6 +1,12 @@
 /** The first frame that a member sends to a peer. `admission.ts` decides by it. */
-import { ByteReader, ByteWriter, PolderError, type ReplacementNotice, replacementNoticeCodec } from '@polder/core';
-import { codecs } from '@polder/core/internal';
+import {
+  ByteReader,
+  ByteWriter,
+  codecs,
+  PolderError,
+  type ReplacementNotice,
+  replacementNoticeCodec,
+} from '@polder/core/internal';
 
 export interface NamedNotice {
   readonly name: string;

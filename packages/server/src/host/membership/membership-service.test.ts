@@ -1,4 +1,4 @@
-import { type DriverStatus, type MembershipChange, PolderError, type Rejection } from '@polder/core';
+import { type DriverStatus, type MembershipChange, PolderError, type Rejection } from '@polder/core/internal';
 import { describe, expect, it } from 'vitest';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import type { Hello } from '../../transport/handshake.ts';

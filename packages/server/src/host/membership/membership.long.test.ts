@@ -14,9 +14,9 @@ import {
   PutRequest,
   RangeRequest,
   RangeResponse,
-} from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcClient } from '@polder/client/grpc/client';
-import { utf8, withReplacementStage } from '@polder/core';
+} from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { utf8, withReplacementStage } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, STABLE_TIMING, startTrackedMember, waitForStop } from '@polder/test-support/in-process-cluster';
 import { freePort } from '@polder/test-support/ports';

@@ -5,7 +5,7 @@ import {
   PolderError,
   RESERVED_FOR_LEARNER,
   RESERVED_FOR_VOTER,
-} from '@polder/core';
+} from '@polder/core/internal';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { encodeMemberContext, withVoterMark } from '../../transport/member-context.ts';

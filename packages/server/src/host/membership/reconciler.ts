@@ -8,7 +8,7 @@
  * A member updates the configuration when its client address has changed. It also updates its peer address if it is no
  * longer reachable at the configured address.
  */
-import { type DriverStatus, isUnclaimed, PolderError } from '@polder/core';
+import { type DriverStatus, isUnclaimed, PolderError } from '@polder/core/internal';
 import { type Cancel, type Clock } from '../../base/clock.ts';
 import type { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { withDeadline } from '../../base/waiting.ts';

@@ -3,7 +3,7 @@
  * authenticated and exist even if the leader has no client port.
  */
 import { randomInt } from 'node:crypto';
-import { type Network, PolderError, utf8 } from '@polder/core';
+import { type Network, PolderError, utf8 } from '@polder/core/internal';
 import { CHANNELS } from '../../base/channels.ts';
 import { type Clock } from '../../base/clock.ts';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';

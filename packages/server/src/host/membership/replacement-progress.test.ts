@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { stubStatfs } from '../../storage/disk/free-space.test-support.ts';

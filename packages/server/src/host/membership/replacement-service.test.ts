@@ -1,4 +1,4 @@
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import { expect, test, vi } from 'vitest';
 import { ReplacementService } from './replacement-service.ts';
 

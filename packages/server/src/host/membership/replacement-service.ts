@@ -12,7 +12,7 @@ import {
   type ReplacementRejection,
   Replacements,
   replacementStageOf,
-} from '@polder/core';
+} from '@polder/core/internal';
 import type { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import type { Exposition } from '../../metrics/exposition.ts';

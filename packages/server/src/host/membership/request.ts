@@ -1,7 +1,7 @@
-import type { MemberChangeById, MembershipRequest } from '@polder/client/membership';
-import { CONFIGURED_MEMBERS_MAX, PolderError } from '@polder/core';
+import type { MemberChangeById, MembershipRequest } from '@polder/client/internal/membership';
+import { CONFIGURED_MEMBERS_MAX, PolderError } from '@polder/core/internal';
 
-export { MEMBERSHIP_PATH, type MemberChangeById, type MembershipRequest } from '@polder/client/membership';
+export { MEMBERSHIP_PATH, type MemberChangeById, type MembershipRequest } from '@polder/client/internal/membership';
 
 export interface MembershipCall {
   readonly request: MembershipRequest;

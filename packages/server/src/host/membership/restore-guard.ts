@@ -7,7 +7,7 @@
  * - Members that were restored from different backups never talk to each other.
  * - A restored member stops if its data cannot become the cluster's.
  */
-import { type DriverStatus, PolderError, protocolOf, UNKNOWN_CLUSTER_ID } from '@polder/core';
+import { type DriverStatus, PolderError, protocolOf, UNKNOWN_CLUSTER_ID } from '@polder/core/internal';
 import { PBFT_RULES } from '@polder/core/pbft/internal';
 import { NO_BACKUP, UNKNOWN_BACKUP } from '../../storage/restore/backup-id.ts';
 import { FIRST_INDEX } from '../../storage/restore/first-log.ts';

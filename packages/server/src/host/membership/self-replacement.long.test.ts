@@ -1,8 +1,8 @@
 /** Tests members that lose their data and rejoin under the same name and address, with real sockets and files. */
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { encodeEpochChange } from '@polder/core';
-import { DurableKvStateMachine } from '@polder/core/kv';
+import { encodeEpochChange } from '@polder/core/internal';
+import { DurableKvStateMachine } from '@polder/core/kv/internal';
 import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';

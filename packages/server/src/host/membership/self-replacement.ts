@@ -13,7 +13,7 @@ import {
   PolderError,
   protocolOf,
   type ReplacementNotice,
-} from '@polder/core';
+} from '@polder/core/internal';
 import { fatalSystemError } from '../../base/system-errors.ts';
 import { raceDeadline } from '../../base/waiting.ts';
 import type { FileDisk } from '../../storage/disk/file-disk.ts';

@@ -1,5 +1,5 @@
 /** Moves leadership from a slow member to one that has proved to be far quicker. README.md has the rule. */
-import { type DriverStatus, mayVote, votingSets } from '@polder/core';
+import { type DriverStatus, mayVote, votingSets } from '@polder/core/internal';
 import type { Clock } from '../../base/clock.ts';
 import { RecentSamples } from '../../base/recent-samples.ts';
 import type { PeerLinks } from '../peer-links.ts';

@@ -1,4 +1,4 @@
-import type { DiskOperation, DiskResult } from '@polder/core';
+import type { DiskOperation, DiskResult } from '@polder/core/internal';
 import { expect, test } from 'vitest';
 import { type EventSink, RealClock, RealRandom, RealWorld } from './real-world.ts';
 

@@ -13,7 +13,7 @@ import {
   randomAt,
   scaleRandom,
   type World,
-} from '@polder/core';
+} from '@polder/core/internal';
 import { type Cancel, SYSTEM_CLOCK, type Clock as Timers } from '../../base/clock.ts';
 
 /** The driver's interface for receiving events. The `on…` methods only queue events. */

@@ -4,8 +4,7 @@
  */
 
 import { join } from 'node:path';
-import { assert, ByteReader, type SessionTable } from '@polder/core';
-import { isShortage } from '@polder/core/internal';
+import { assert, ByteReader, isShortage, type SessionTable } from '@polder/core/internal';
 import { classifyError } from '../../base/system-errors.ts';
 import { applyPatch } from '../pages/patch.ts';
 import type { Replica } from '../pages/replica.ts';

@@ -1,5 +1,5 @@
 /** The commands in the log of a replicated database. SPEC.md explains how they are applied. */
-import { ByteReader, ByteWriter, PolderError } from '@polder/core';
+import { ByteReader, ByteWriter, PolderError } from '@polder/core/internal';
 import { type CallId, readCallId, writeCallId } from '../write/call.ts';
 
 /** The first state-machine version that replicates pages. Version 0 replicated changesets. */

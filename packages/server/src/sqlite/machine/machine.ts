@@ -6,8 +6,15 @@
 
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { join } from 'node:path';
-import { assert, defined, isCorruptStore, PolderError, SessionTable } from '@polder/core';
-import { explainSystemError, isShortage } from '@polder/core/internal';
+import {
+  assert,
+  defined,
+  explainSystemError,
+  isCorruptStore,
+  isShortage,
+  PolderError,
+  SessionTable,
+} from '@polder/core/internal';
 import { classifyError, fatalSystemError } from '../../base/system-errors.ts';
 import type { SelfCheckingMachine } from '../../embed/state-machine/disk/disk-machine.ts';
 import type { ApplyContext } from '../../embed/state-machine/state-machine.ts';

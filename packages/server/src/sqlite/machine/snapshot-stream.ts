@@ -5,7 +5,7 @@
 
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import { RoomChecker } from '../../storage/disk/free-space.ts';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
 import { spoolName } from './spool.ts';

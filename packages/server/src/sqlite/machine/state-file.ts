@@ -3,7 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { ByteReader, ByteWriter, SessionTable } from '@polder/core';
+import { ByteReader, ByteWriter, SessionTable } from '@polder/core/internal';
 import { retryRead } from '../../base/system-errors.ts';
 import { replaceFile } from '../../storage/disk/temporary-files.ts';
 import { corruptDatabaseError } from '../pages/replica.ts';

@@ -1,6 +1,6 @@
 /** Plans the migrations of a folder, taking into account the table in which Drizzle's own migrator records its work. */
 import type { DatabaseSync } from 'node:sqlite';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import { OperationError } from '../../base/errors.ts';
 import { quoteName } from '../sql/database.ts';
 import { hashSql, hasTable, type MigrationRecord } from '../sql/internal-tables.ts';

@@ -3,7 +3,7 @@ import { existsSync, statSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { basename, dirname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { decodeText, PolderError } from '@polder/core';
+import { decodeText, PolderError } from '@polder/core/internal';
 import { createTwinTest, hasDownName, isDisputed, mayBeDownFile, removesData } from './down-files.ts';
 import { compareNaturally, compareText, compareVersions, isOrderClear } from './order.ts';
 import { findUpSection, type UpSection } from './sections.ts';

@@ -1,6 +1,6 @@
 /** The public types of migrations, and how each migration is identified. */
 import type { DatabaseSync } from 'node:sqlite';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import type { CallOptions } from '../../host/calls.ts';
 import { digestToName, hashSql, type MigrationRecord } from '../sql/internal-tables.ts';
 import type { SQLInputValue, StatementOptions, StatementResult } from '../sql/types.ts';

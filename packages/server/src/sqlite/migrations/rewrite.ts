@@ -3,7 +3,7 @@
  * batch. Migrations, VACUUM and the conversion of a legacy database are rewrites.
  */
 import { statSync } from 'node:fs';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import { abortError, OperationError, stoppedInFlightError, stoppingError, timeoutError } from '../../base/errors.ts';
 import { raceDeadline, sleep, withDeadline } from '../../base/waiting.ts';
 import type { CallOptions } from '../../host/calls.ts';

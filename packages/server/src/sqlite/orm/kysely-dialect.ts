@@ -1,5 +1,5 @@
 /** Kysely's dialect classes on top of an `Executor`. Results and errors match those of Kysely's own SQLite dialect. */
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import {
   type AbortableOperationOptions,
   type CompiledQuery,

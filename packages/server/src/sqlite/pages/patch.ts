@@ -3,7 +3,7 @@
  *
  *   (length, gap since the previous range, bytes)*  0
  */
-import type { ByteReader, ByteWriter } from '@polder/core';
+import type { ByteReader, ByteWriter } from '@polder/core/internal';
 
 const WORD_BYTES = 4;
 

@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, fstatSync, fsync, fsyncSync, openSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
-import { assert, PolderError } from '@polder/core';
+import { assert, PolderError } from '@polder/core/internal';
 import { classifyError, fatalSystemError } from '../../base/system-errors.ts';
 import { readAt, writeAt } from '../../storage/disk/file-io.ts';
 import { getSqliteCode, openDatabase, SQLITE } from '../sql/database.ts';

@@ -4,7 +4,7 @@
  *
  * Life cycle: stage … (spill) … stage ──► commit ──► publish ──► sync
  */
-import { assert, PolderError } from '@polder/core';
+import { assert, PolderError } from '@polder/core/internal';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { classifyError } from '../../base/system-errors.ts';
 import { sleep } from '../../base/waiting.ts';

@@ -5,8 +5,7 @@
 
 import { mkdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { PolderError } from '@polder/core';
-import { isShortage } from '@polder/core/internal';
+import { isShortage, PolderError } from '@polder/core/internal';
 import { asError } from '../../base/errors.ts';
 import { classifyError } from '../../base/system-errors.ts';
 import { openDatabase } from '../sql/database.ts';

@@ -8,7 +8,7 @@
 
 import { closeSync, constants, fstatSync, ftruncateSync, openSync, rmSync, statSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
-import { assert, PolderError } from '@polder/core';
+import { assert, PolderError } from '@polder/core/internal';
 import { classifyError } from '../../base/system-errors.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { readAt, writeAt } from '../../storage/disk/file-io.ts';

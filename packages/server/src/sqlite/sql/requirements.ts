@@ -1,7 +1,6 @@
 /** What replicated SQLite and its adapters need beyond the package's manifest. */
 import { createRequire } from 'node:module';
-import { PolderError } from '@polder/core';
-import { checkPeerVersion, type PeerPackage } from '@polder/core/internal';
+import { checkPeerVersion, type PeerPackage, PolderError } from '@polder/core/internal';
 import { rejectIfSimulated } from '../../base/simulator.ts';
 import { findNodeDefect } from './node-defects.ts';
 

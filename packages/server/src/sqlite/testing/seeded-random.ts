@@ -1,4 +1,4 @@
-import { randomAt, scaleRandom } from '@polder/core';
+import { randomAt, scaleRandom } from '@polder/core/internal';
 
 /** A stream of random choices that depends only on its seed. */
 export class SeededRandom {

@@ -1,6 +1,6 @@
 /** A call is a request to run one transaction. Only its id is replicated. */
 import { deserialize, serialize } from 'node:v8';
-import type { ByteReader, ByteWriter } from '@polder/core';
+import type { ByteReader, ByteWriter } from '@polder/core/internal';
 import type { Sql } from '../sql/types.ts';
 import { findOpaqueObject } from './opaque-object.ts';
 

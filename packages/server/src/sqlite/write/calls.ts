@@ -3,7 +3,7 @@
  * one of its runs is applied. Results stay in this process: the outcome in the log only says which run counts.
  */
 import { AsyncResource } from 'node:async_hooks';
-import { ByteReader, ByteWriter, defined } from '@polder/core';
+import { ByteReader, ByteWriter, defined } from '@polder/core/internal';
 import { type Clock } from '../../base/clock.ts';
 import { abortError, OperationError, rejectionError, stoppedInFlightError, stoppingError } from '../../base/errors.ts';
 import { setDeadline } from '../../base/waiting.ts';

@@ -2,7 +2,7 @@
  * Executes the pending calls one after another on the shadow (this member's private copy of the database), and proposes
  * their combined effect as a batch (group commit). The next calls run once that batch is applied.
  */
-import type { SessionTable } from '@polder/core';
+import type { SessionTable } from '@polder/core/internal';
 import { OperationError } from '../../base/errors.ts';
 import { sleep } from '../../base/waiting.ts';
 import type { CallOptions } from '../../host/calls.ts';

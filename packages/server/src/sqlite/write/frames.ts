@@ -1,6 +1,5 @@
 /** The messages between a member and its leader. Messages may be lost, so senders retransmit. */
-import { ByteReader, PolderError } from '@polder/core';
-import { codecs, encodeToBytes } from '@polder/core/internal';
+import { ByteReader, codecs, encodeToBytes, PolderError } from '@polder/core/internal';
 
 /** `requestId` distinguishes the lock requests of one member. */
 export type Frame =

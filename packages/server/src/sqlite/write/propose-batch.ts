@@ -3,7 +3,7 @@
  * A large batch is split into parts, each of which is one log command.
  */
 import { randomInt } from 'node:crypto';
-import { ByteWriter } from '@polder/core';
+import { ByteWriter } from '@polder/core/internal';
 import { encodeOutcomes, encodePart, type Outcome } from '../machine/commands.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import { checksumPage } from '../pages/page-checksums.ts';

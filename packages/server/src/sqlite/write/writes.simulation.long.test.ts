@@ -1,6 +1,6 @@
 /** Calls, batches and the write lock. The fake database is one page, which lists the calls that took effect. */
 import { DatabaseSync } from 'node:sqlite';
-import { SessionTable } from '@polder/core';
+import { SessionTable } from '@polder/core/internal';
 import { expect, it, vi } from 'vitest';
 import { rejectionError } from '../../base/errors.ts';
 import { raceDeadline, sleep, Waiters } from '../../base/waiting.ts';

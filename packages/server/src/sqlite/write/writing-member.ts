@@ -1,5 +1,4 @@
-import type { Network } from '@polder/core';
-import type { ProposalWindow } from '@polder/core/internal';
+import type { Network, ProposalWindow } from '@polder/core/internal';
 import type { Clock } from '../../base/clock.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { TransportLogger } from '../../transport/logger.ts';

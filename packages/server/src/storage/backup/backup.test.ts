@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { crc32c } from '@polder/core';
+import { crc32c } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeAll, expect, it } from 'vitest';
 import { Backup, readBackup } from './backup.ts';

@@ -11,7 +11,7 @@
 
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
-import { crc32c, PolderError, type SnapshotEncoder } from '@polder/core';
+import { crc32c, PolderError, type SnapshotEncoder } from '@polder/core/internal';
 import { checkArgument, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { olderBackupError } from '../unknown-format.ts';

@@ -8,7 +8,7 @@
  * A page begins with its id (8 bytes), flags (2), number of items (2) and number of overflow pages (4). All numbers
  * are little-endian.
  */
-import { assert } from '@polder/core';
+import { assert } from '@polder/core/internal';
 
 const PAGE_BYTES = 4096;
 const PAGE_HEADER_BYTES = 16;

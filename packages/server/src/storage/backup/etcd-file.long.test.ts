@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { KeyValue } from '@polder/client/generated/mvccpb/kv';
-import { utf8 } from '@polder/core';
-import type { KvRequest } from '@polder/core/kv';
+import { KeyValue } from '@polder/client/internal/generated/mvccpb/kv';
+import { utf8 } from '@polder/core/internal';
+import type { KvRequest } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';

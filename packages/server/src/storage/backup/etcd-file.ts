@@ -9,9 +9,9 @@ import { closeSync, createReadStream, openSync, readSync, rmSync, statSync } fro
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { BinaryWriter } from '@bufbuild/protobuf/wire';
-import { KeyValue } from '@polder/client/generated/mvccpb/kv';
-import { SnapshotDecoder } from '@polder/core';
-import { KvSnapshotInspector, type KvSnapshotSummary, type Lease, type Version } from '@polder/core/kv';
+import { KeyValue } from '@polder/client/internal/generated/mvccpb/kv';
+import { SnapshotDecoder } from '@polder/core/internal';
+import { KvSnapshotInspector, type KvSnapshotSummary, type Lease, type Version } from '@polder/core/kv/internal';
 import { checkArgument, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { writeAt } from '../disk/file-io.ts';
 import { checkRoom } from '../disk/free-space.ts';

@@ -1,6 +1,6 @@
 /** A small file whose loss does no harm. It holds a CRC-32C in decimal, a line break, and a value as JSON. */
 import { readFileSync } from 'node:fs';
-import { crc32c, utf8 } from '@polder/core';
+import { crc32c, utf8 } from '@polder/core/internal';
 import { replaceFile } from './temporary-files.ts';
 
 /** Returns null if the file is missing, unreadable or damaged. */

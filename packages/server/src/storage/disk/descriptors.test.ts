@@ -3,7 +3,7 @@
  * open at the time.
  */
 import { basename } from 'node:path';
-import type { DiskOperation, DiskResult } from '@polder/core';
+import type { DiskOperation, DiskResult } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test } from 'vitest';
 import { MeasuredDisk } from '../../registers/measured-disk.ts';

@@ -9,7 +9,7 @@
 
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
-import { assert, PolderError, text, utf8 } from '@polder/core';
+import { assert, PolderError, text, utf8 } from '@polder/core/internal';
 import { classifyError } from '../../base/system-errors.ts';
 import type { FileSystem, OpenFile } from './file-system.ts';
 import { acquireSocketLock, type SocketLock } from './socket-lock.ts';

@@ -3,7 +3,7 @@
  * open descriptors, so the loss would otherwise show only at the next start.
  */
 import { join } from 'node:path';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import { type Cancel, SYSTEM_CLOCK } from '../../base/clock.ts';
 import { PeriodicChecks } from '../../base/periodic-checks.ts';
 import type { FileSystem } from './file-system.ts';

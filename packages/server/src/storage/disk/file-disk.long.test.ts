@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { crc32c, type DiskOperation, type DiskResult, utf8 } from '@polder/core';
+import { crc32c, type DiskOperation, type DiskResult, utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { FileDisk } from './file-disk.ts';

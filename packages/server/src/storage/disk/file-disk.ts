@@ -4,8 +4,16 @@
  */
 
 import { dirname, join, resolve } from 'node:path';
-import { assert, type Disk, type DiskOperation, type DiskResult, PolderError } from '@polder/core';
-import { INCOMING_FILE, isShortage, PART_FILE } from '@polder/core/internal';
+import {
+  assert,
+  type Disk,
+  type DiskOperation,
+  type DiskResult,
+  INCOMING_FILE,
+  isShortage,
+  PART_FILE,
+  PolderError,
+} from '@polder/core/internal';
 import { isError } from '../../base/errors.ts';
 import { classifyError, fatalSystemError, retryRead, toStoreFailure } from '../../base/system-errors.ts';
 import { DirectoryLock, LOCK_FILE } from './directory-lock.ts';

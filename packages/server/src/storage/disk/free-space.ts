@@ -1,7 +1,7 @@
 /** Measures free disk space, and keeps large temporary files from using all of it. */
 import { rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 
 export interface DiskSpace {
   readonly freeBytes: number;

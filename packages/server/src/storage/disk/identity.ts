@@ -5,7 +5,7 @@
 
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
-import { crc32c, PolderError, text, utf8 } from '@polder/core';
+import { crc32c, PolderError, text, utf8 } from '@polder/core/internal';
 import { classifyError, retryRead } from '../../base/system-errors.ts';
 import { findStateKind } from '../migrations/find-state-kind.ts';
 import { isPlausibleOldIdentity } from '../migrations/old-identity.ts';

@@ -2,8 +2,7 @@
  * Protects the end of a log that no peer can repair. Recovery takes damage at the end for an interrupted write, and
  * cannot miss a last segment. A member of a cluster then catches up, but a single member would lose acknowledged writes.
  */
-import type { Configuration } from '@polder/core';
-import type { LogEnd } from '@polder/core/internal';
+import type { Configuration, LogEnd } from '@polder/core/internal';
 import type { MemoryDisk } from '../memory-disk.ts';
 import { FileDisk } from './file-disk.ts';
 

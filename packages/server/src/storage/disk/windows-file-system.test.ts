@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type DiskOperation, type DiskResult, text, utf8 } from '@polder/core';
+import { type DiskOperation, type DiskResult, text, utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, expect, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';

@@ -1,7 +1,7 @@
 /** The short life of one of three members, which a supervisor restarts whenever it stops. */
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { defined } from '@polder/core';
+import { defined } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { waitFor } from '@polder/test-support/waiting';
 import { expect } from 'vitest';

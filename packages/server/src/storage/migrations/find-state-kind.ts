@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { firstCommand, PolderError, segmentNumber } from '@polder/core';
-import { decodeKvRequest } from '@polder/core/kv';
+import { firstCommand, PolderError, segmentNumber } from '@polder/core/internal';
+import { decodeKvRequest } from '@polder/core/kv/internal';
 import type { FileSystem } from '../disk/file-system.ts';
 import { machineKind, REGISTERS_DIRECTORY, type StateKind } from '../disk/state-kind.ts';
 import { isStoreName } from '../store-name.ts';

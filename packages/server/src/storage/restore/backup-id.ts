@@ -1,5 +1,5 @@
 /** A backup id tells which data a member began with. Members compare their ids before they bootstrap a cluster. */
-import { snapshotFile } from '@polder/core';
+import { snapshotFile } from '@polder/core/internal';
 import type { FileDisk } from '../disk/file-disk.ts';
 import type { FileSystem } from '../disk/file-system.ts';
 import { FIRST_INDEX } from './first-log.ts';

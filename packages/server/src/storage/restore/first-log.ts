@@ -1,5 +1,12 @@
 /** Creates a restored member's initial log. The member's store must already be complete. */
-import { assert, type DiskOperation, type DiskResult, Log, type LogRecord, type SnapshotId } from '@polder/core';
+import {
+  assert,
+  type DiskOperation,
+  type DiskResult,
+  Log,
+  type LogRecord,
+  type SnapshotId,
+} from '@polder/core/internal';
 import { encodeRestoredPbftRecord } from '@polder/core/pbft/internal';
 import { FileDisk } from '../disk/file-disk.ts';
 import type { Owner } from '../disk/identity.ts';

@@ -1,8 +1,14 @@
 /** Creates a member's data directory for a new cluster, from a backup file. */
 
 import { join } from 'node:path';
-import { CRASH_TOLERANT_PROTOCOLS, type LogRecord, PolderError, PROTOCOLS, SnapshotDecoder } from '@polder/core';
-import { DurableKvStateMachine, KvSnapshotRestorer, KvStateMachine } from '@polder/core/kv';
+import {
+  CRASH_TOLERANT_PROTOCOLS,
+  type LogRecord,
+  PolderError,
+  PROTOCOLS,
+  SnapshotDecoder,
+} from '@polder/core/internal';
+import { DurableKvStateMachine, KvSnapshotRestorer, KvStateMachine } from '@polder/core/kv/internal';
 import { COUNT, checkArgument, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { checksumOfBackup, readBackup } from '../backup/backup.ts';
 import { readRegisterRecords, readRegistersSummary } from '../backup/registers-section.ts';

@@ -1,4 +1,4 @@
-import type { KvRequest } from '@polder/core/kv';
+import type { KvRequest } from '@polder/core/kv/internal';
 import { OperationError } from '../../base/errors.ts';
 
 /** Tracks the members for which etcd's CORRUPT alarm is raised. Members are identified by their etcd ids. */

@@ -1,4 +1,4 @@
-import { DurableKvStateMachine, isCorruptStore, type OpenStore } from '@polder/core/kv';
+import { DurableKvStateMachine, isCorruptStore, type OpenStore } from '@polder/core/kv/internal';
 import { OperationError } from '../../base/errors.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';

@@ -1,5 +1,5 @@
-import { PolderError } from '@polder/core';
-import { CHECKSUM_RULES, DurableKvStateMachine } from '@polder/core/kv';
+import { PolderError } from '@polder/core/internal';
+import { CHECKSUM_RULES, DurableKvStateMachine } from '@polder/core/kv/internal';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { LmdbEngine } from '../../storage/lmdb-engine.ts';

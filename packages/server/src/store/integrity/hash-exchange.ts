@@ -3,8 +3,8 @@
  * compacted revision, so the hashes are comparable regardless of how far each member has applied or compacted. A member
  * that cannot compute exactly that hash declines the request.
  */
-import { ByteReader, ByteWriter, type Network, PolderError } from '@polder/core';
-import { canHashAt, VersionsHash, type VersionsView } from '@polder/core/kv';
+import { ByteReader, ByteWriter, type Network, PolderError } from '@polder/core/internal';
+import { canHashAt, VersionsHash, type VersionsView } from '@polder/core/kv/internal';
 import { CHANNELS } from '../../base/channels.ts';
 import { type Clock } from '../../base/clock.ts';
 import { raceDeadline, sleep } from '../../base/waiting.ts';

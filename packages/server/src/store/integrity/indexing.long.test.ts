@@ -1,6 +1,6 @@
 /** After a start, a member builds the index that tells it whether a damaged page hides entries. */
 import { join } from 'node:path';
-import { DurableKvStateMachine } from '@polder/core/kv';
+import { DurableKvStateMachine } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, track } from '@polder/test-support/in-process-cluster';
 import { loopbackMembers } from '@polder/test-support/ports';

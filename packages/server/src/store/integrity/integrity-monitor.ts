@@ -3,7 +3,7 @@
  * hashes between members, and backfilling checksums. The leader compares hashes regularly. A member whose store has no
  * checksums yet runs its own comparison, and starts the backfill only if all members agree.
  */
-import { type DriverStatus, isUnclaimed, PolderError, protocolOf } from '@polder/core';
+import { type DriverStatus, isUnclaimed, PolderError, protocolOf } from '@polder/core/internal';
 import {
   CHECKSUM_RULES,
   compareHashes,
@@ -12,7 +12,7 @@ import {
   type HashVerdict,
   isCorruptStore,
   type OpenStore,
-} from '@polder/core/kv';
+} from '@polder/core/kv/internal';
 import { sleep } from '../../base/waiting.ts';
 import { type ClusterMembers, memberId64 } from '../../host/membership/cluster-members.ts';
 import { type ResolvedOptions } from '../../host/options.ts';

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { text } from '@polder/core';
+import { text } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { unpackPart } from '@polder/test-support/release-archives';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';

@@ -1,7 +1,7 @@
 /** Checks that Polder's Lease service behaves like that of etcd 3.4.23, using etcd's own clients. */
 import { connect } from 'node:http2';
-import { GrpcClient } from '@polder/client/grpc/client';
-import { FrameReader, frameMessage } from '@polder/client/grpc/frame';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
+import { FrameReader, frameMessage } from '@polder/client/internal/grpc/frame';
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';

@@ -1,4 +1,4 @@
-import { encodeKvRequest, KvStateMachine, Lessor } from '@polder/core/kv';
+import { encodeKvRequest, KvStateMachine, Lessor } from '@polder/core/kv/internal';
 import { expect, it } from 'vitest';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { type LeaseHost, LeaseKeeper } from './lease-keeper.ts';

@@ -1,5 +1,5 @@
 /** Tests a follower that forwards lease keep-alives to the leader. The test plays the leader's part. */
-import { Lessor } from '@polder/core/kv';
+import { Lessor } from '@polder/core/kv/internal';
 import { expect, test } from 'vitest';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { decodeLeaseFrame, encodeLeaseFrame } from './frames.ts';

@@ -1,6 +1,6 @@
 /** Encodes the lease requests that members forward to the leader, and the leader's responses. */
-import { ByteReader, ByteWriter } from '@polder/core';
-import { type LeaseId, readLeaseId, writeLeaseId } from '@polder/core/kv';
+import { ByteReader, ByteWriter } from '@polder/core/internal';
+import { type LeaseId, readLeaseId, writeLeaseId } from '@polder/core/kv/internal';
 
 export type LeaseRequestType = 'keepAlive' | 'remaining';
 

@@ -1,6 +1,5 @@
-import { ByteReader, PolderError, protocolOf } from '@polder/core';
-import { encodeToBytes } from '@polder/core/internal';
-import type { Lessor } from '@polder/core/kv';
+import { ByteReader, encodeToBytes, PolderError, protocolOf } from '@polder/core/internal';
+import type { Lessor } from '@polder/core/kv/internal';
 import { leaseTimesCodec } from '@polder/core/kv/internal';
 import { CHANNELS } from '../../base/channels.ts';
 import type { Host } from '../../host/host.ts';

@@ -1,6 +1,6 @@
-import { keepLease, type Moment } from '@polder/client/lease';
-import { PolderError } from '@polder/core';
-import type { Lease, LeaseId } from '@polder/core/kv';
+import { keepLease, type Moment } from '@polder/client/internal/lease';
+import { PolderError } from '@polder/core/internal';
+import type { Lease, LeaseId } from '@polder/core/kv/internal';
 import type { LeaseKeeper } from './lease-keeper.ts';
 
 /** Maximum time that `close` waits for the revocation. The member's own request timeout is shorter. */

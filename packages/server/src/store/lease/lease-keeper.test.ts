@@ -1,5 +1,5 @@
 /** Tests the leader's `LeaseKeeper` against a fake host instead of a real member. */
-import { encodeKvRequest, type KvRequest, KvStateMachine, Lessor } from '@polder/core/kv';
+import { encodeKvRequest, type KvRequest, KvStateMachine, Lessor } from '@polder/core/kv/internal';
 import { expect, it } from 'vitest';
 import { SYSTEM_CLOCK } from '../../base/clock.ts';
 import { type LeaseHost, LeaseKeeper } from './lease-keeper.ts';

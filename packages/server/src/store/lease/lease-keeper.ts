@@ -2,8 +2,8 @@
  * Renews leases and reports their remaining TTL. Only the leader tracks expiry, so other members forward the requests.
  */
 import { randomBytes, randomInt } from 'node:crypto';
-import { type Network, PolderError } from '@polder/core';
-import type { KvRequest, KvResult, LeaseGrantRequest, LeaseId, Lessor } from '@polder/core/kv';
+import { type Network, PolderError } from '@polder/core/internal';
+import type { KvRequest, KvResult, LeaseGrantRequest, LeaseId, Lessor } from '@polder/core/kv/internal';
 import { CHANNELS } from '../../base/channels.ts';
 import { abortError, noQuorumError, OperationError, timeoutError } from '../../base/errors.ts';
 import { getElectionTimeoutMs } from '../../base/timing.ts';

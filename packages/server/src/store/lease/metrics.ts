@@ -1,4 +1,4 @@
-import type { LeaseCounts } from '@polder/core/kv';
+import type { LeaseCounts } from '@polder/core/kv/internal';
 import type { Exposition } from '../../metrics/exposition.ts';
 
 export function writeLeaseMetrics(leaseCount: number, counts: LeaseCounts, out: Exposition): void {

@@ -4,7 +4,7 @@
  */
 import { open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ByteReader, ByteWriter, crc32c } from '@polder/core';
+import { ByteReader, ByteWriter, crc32c } from '@polder/core/internal';
 import { MemoryEngine, readTransaction, writeTransaction } from '@polder/core/kv/internal';
 import { toFatalFailure, toStoreFailure } from '../../base/system-errors.ts';
 import { rewriteInPlace } from '../../storage/disk/file-io.ts';

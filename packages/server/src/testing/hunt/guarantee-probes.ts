@@ -1,8 +1,7 @@
 /** Lets the oracle's `GuaranteeChecker` see the members of this process. The probes change no behaviour. */
-import { Driver, PROTOCOLS } from '@polder/core';
-import { decodeKvRequest, Lessor } from '@polder/core/kv';
-import { HandOver } from '@polder/core/kv/internal';
-import { PAXOS, RAFT } from '@polder/core/simulation/internal';
+import { Driver, PROTOCOLS } from '@polder/core/internal';
+import { decodeKvRequest, HandOver, Lessor } from '@polder/core/kv/internal';
+import { PAXOS, RAFT } from '@polder/core/protocols/internal';
 import { Host } from '../../host/host.ts';
 import { Requests } from '../../host/requests.ts';
 import { LeaseKeeper } from '../../store/lease/lease-keeper.ts';

@@ -2,7 +2,7 @@
  * Aimed faults. Each seed begins one incident, such as a lost disk, and strikes just after members log a step of their
  * recovery. Random faults rarely hit those moments.
  */
-import { NORMAL_NETWORK } from '@polder/core/simulator';
+import { NORMAL_NETWORK } from '@polder/core/simulation/internal';
 import { HOSTS } from './hosts.ts';
 import { beginOutage, isolate } from './outages.ts';
 

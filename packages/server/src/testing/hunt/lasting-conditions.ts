@@ -1,5 +1,5 @@
 /** Conditions that hit the services for a whole run, and spare the members. */
-import { LOCAL_LATENCY, NORMAL_NETWORK } from '@polder/core/simulator';
+import { LOCAL_LATENCY, NORMAL_NETWORK } from '@polder/core/simulation/internal';
 import { HOSTS, SERVICE_COUNT } from './hosts.ts';
 
 const BLOCK_US = 2_000_000;

@@ -2,9 +2,9 @@
  * The referee of one run. The simulated programs tell it what they see. It knows true time and survives their crashes.
  * It lives outside the simulator, and the programs reach it through `current-oracle.ts`.
  */
-import { randomAt, scaleRandom } from '@polder/core';
-import { GuaranteeChecker } from '@polder/core/simulation/internal';
-import { applyFault, describeFault, Violation } from '@polder/core/simulator';
+import { randomAt, scaleRandom } from '@polder/core/internal';
+import { GuaranteeChecker } from '@polder/core/protocols/internal';
+import { applyFault, describeFault, Violation } from '@polder/core/simulation/internal';
 import { scenario, seconds } from '@polder/testing';
 
 const PROGRAMMING_ERROR = /AssertionError|TypeError|RangeError|ReferenceError|internal error/;

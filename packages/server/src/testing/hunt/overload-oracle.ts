@@ -1,5 +1,5 @@
 /** Narrows the links, lets clients offer more than they carry, and judges the cluster meanwhile and afterwards. */
-import { NORMAL_NETWORK } from '@polder/core/simulator';
+import { NORMAL_NETWORK } from '@polder/core/simulation/internal';
 import { Oracle } from './oracle.ts';
 
 const SECOND_US = 1_000_000;

@@ -1,5 +1,5 @@
 /** Makes members slow, and judges the clients' latency and the leadership while that lasts. */
-import { LOCAL_LATENCY, NORMAL_NETWORK } from '@polder/core/simulator';
+import { LOCAL_LATENCY, NORMAL_NETWORK } from '@polder/core/simulation/internal';
 import { Oracle } from './oracle.ts';
 
 const SECOND_US = 1_000_000;

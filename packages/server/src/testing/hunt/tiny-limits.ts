@@ -1,6 +1,6 @@
 /** Shrinks a member's buffers, windows and pages, so that a small workload reaches their limits. */
 import { WATCH_LIMITS } from '@polder/core/kv/internal';
-import { REGISTER_LIMITS } from '@polder/core/registers';
+import { REGISTER_LIMITS } from '@polder/core/registers/internal';
 import { ServerStream } from '../../api/grpc/http2/stream.ts';
 import { oracle } from './current-oracle.ts';
 import { wrapMethod } from './wrap-method.ts';

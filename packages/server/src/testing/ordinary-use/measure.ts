@@ -1,5 +1,5 @@
 /** Runs one kind of work in one place in the simulator, and returns what it has cost. */
-import { applyFault, NORMAL_NETWORK } from '@polder/core/simulator';
+import { applyFault, NORMAL_NETWORK } from '@polder/core/simulation/internal';
 import { play, program, seconds } from '@polder/testing';
 import { findOracle, Oracle, WITHOUT_ROUNDS, withOracle } from '../hunt/oracle.ts';
 

@@ -2,8 +2,8 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
-import type { ClientCredentials } from '@polder/client/grpc/client';
-import { PolderError } from '@polder/core';
+import type { ClientCredentials } from '@polder/client/internal/grpc/client';
+import { PolderError } from '@polder/core/internal';
 import { toOpenSslCiphers } from './cipher-suites.ts';
 import { loadNodeTls } from './node-tls.ts';
 import { Revocations } from './revocations.ts';

@@ -1,7 +1,7 @@
 /** The certificate revocation lists (CRLs) of one TLS listener. Their file can be replaced while the listener runs. */
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import type { TlsLogger } from './certificates.ts';
 import { normalizeSerial, type RevocationList, readRevocationList, splitLists } from './revocation-list.ts';
 

@@ -2,7 +2,7 @@ import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import type { Server, TLSSocket } from 'node:tls';
-import { explainTlsFailure } from '@polder/client/grpc/reasons';
+import { explainTlsFailure } from '@polder/client/internal/grpc/reasons';
 import type { Certificates, Credentials } from './certificates.ts';
 import { loadNodeTls } from './node-tls.ts';
 

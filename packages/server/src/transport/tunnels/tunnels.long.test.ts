@@ -1,7 +1,7 @@
 /** Tunnels between transports on loopback. The simulator tests silent links and pauses (testing/hunt/links.long.test.ts). */
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
 import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, onTestFinished, test } from 'vitest';

@@ -1,5 +1,5 @@
 /** The two messages of tunnels. Later versions may add fields at the end of each. */
-import { ByteReader, ByteWriter, PolderError, wrapFrame } from '@polder/core';
+import { ByteReader, ByteWriter, PolderError, wrapFrame } from '@polder/core/internal';
 import { CHANNELS } from '../../base/channels.ts';
 import { MAX_HANDSHAKE_FRAME_BYTES, PROTOCOL_VERSION, withPreamble } from '../handshake.ts';
 

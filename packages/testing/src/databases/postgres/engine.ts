@@ -7,7 +7,7 @@ import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { threadId } from 'node:worker_threads';
-import { PolderError } from '@polder/core/base';
+import { PolderError } from '@polder/core/base/internal';
 import { importEngine } from '../engine-packages.ts';
 import { type AwaitedLock, type Globals, LockProbe } from './lock-probe.ts';
 import { encodeMessages, type Message, message, parseMessages } from './messages.ts';

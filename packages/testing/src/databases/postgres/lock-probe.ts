@@ -3,7 +3,7 @@
  * release the lock and the wait would spin forever. PostgreSQL reads the clock before each lock wait (`ProcSleep`); on
  * each clock read, `cancelIfWaiting` inspects the backend's `PGPROC` in the engine's memory.
  */
-import { assert } from '@polder/core/base';
+import { assert } from '@polder/core/base/internal';
 
 /** The lock that a statement was about to wait for. */
 export type AwaitedLock =

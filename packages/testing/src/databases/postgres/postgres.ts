@@ -1,8 +1,8 @@
 /** A simulated PostgreSQL server, which runs as an additional host beside a simulated program. */
 import type * as net from 'node:net';
 import type * as tls from 'node:tls';
-import { PolderError } from '@polder/core/base';
-import type { FaultSource } from '@polder/core/simulator';
+import { PolderError } from '@polder/core/base/internal';
+import type { FaultSource } from '@polder/core/simulation/internal';
 import type { HostService } from '../../node/program.ts';
 import { Engine, hasExtension } from './engine.ts';
 import { INSTALL_FUNCTIONS_SQL } from './functions.ts';

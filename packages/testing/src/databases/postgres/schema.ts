@@ -1,7 +1,7 @@
 /** Loads the `schema` option: plain SQL, migration files, or the output of `pg_dump`. */
 import { readFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { PolderError } from '@polder/core/base';
+import { PolderError } from '@polder/core/base/internal';
 import type { Engine } from './engine.ts';
 import { quoteIdentifier } from './messages.ts';
 import { queryRows, SqlError } from './settings.ts';

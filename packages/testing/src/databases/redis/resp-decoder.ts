@@ -1,5 +1,5 @@
 /** Decodes the traffic between programs and Redis into readable commands and replies, for failure reports. */
-import type { ProgramAction } from '@polder/core/simulator';
+import type { ProgramAction } from '@polder/core/simulation/internal';
 import { decode, type Message, parseCommand } from './resp.ts';
 
 type SocketAction = Extract<ProgramAction<string | Uint8Array>, { type: 'socket' }>;

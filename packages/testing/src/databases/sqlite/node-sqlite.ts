@@ -1,6 +1,6 @@
 /** The simulated `node:sqlite` module. */
 
-import { checkNodeVersion } from '@polder/core/internal';
+import { checkNodeVersion } from '@polder/core/base/internal';
 import { nodeError } from '../../node/errors.ts';
 import { urlToSimulatedPath } from '../../node/files/host-paths.ts';
 import { type Exports, NotSimulated } from '../../node/not-simulated.ts';

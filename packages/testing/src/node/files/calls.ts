@@ -5,7 +5,7 @@
  */
 import { constants, type Dirent } from 'node:fs';
 import { posix } from 'node:path';
-import type { DiskOperation, DiskResult } from '@polder/core';
+import type { DiskOperation, DiskResult } from '@polder/core/internal';
 import type { Host } from '../../runtime/host.ts';
 import { fileError, invalidTypeError, invalidValueError, nodeError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';

@@ -1,4 +1,4 @@
-import type { DiskOperation, DiskResult } from '@polder/core';
+import type { DiskOperation, DiskResult } from '@polder/core/internal';
 import type { Host, ReportAction } from '../../runtime/host.ts';
 import { CALLS, type Call, type Steps } from './calls.ts';
 import { Kernel } from './kernel.ts';

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
-import type { DiskOperation, DiskResult } from '@polder/core';
-import type { SimulatedDisk } from '@polder/core/simulator';
+import type { DiskOperation, DiskResult } from '@polder/core/internal';
+import type { SimulatedDisk } from '@polder/core/simulation/internal';
 import type { Host, ReportAction } from '../../runtime/host.ts';
 import { fileError } from '../errors.ts';
 import { NotSimulated } from '../not-simulated.ts';

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import type { DiskFile, SimulatedDisk } from '@polder/core/simulator';
+import type { DiskFile, SimulatedDisk } from '@polder/core/simulation/internal';
 import type { Host } from '../../runtime/host.ts';
 import { isInside, type ProgramFiles } from './program-files.ts';
 

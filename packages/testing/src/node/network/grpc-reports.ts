@@ -1,7 +1,7 @@
 /** Tells the tracer of gRPC calls to a quiet host, whose bytes a story omits. */
 import type { ClientHttp2Stream, IncomingHttpHeaders } from 'node:http2';
 import { unescape as decodePercent } from 'node:querystring';
-import { ByteReader } from '@polder/core/base';
+import { ByteReader } from '@polder/core/base/internal';
 import type { ReportAction } from '../../runtime/host.ts';
 
 /** A compression flag and a 32-bit length precede each message. */

@@ -1,4 +1,4 @@
-import { PolderError } from '@polder/core/base';
+import { PolderError } from '@polder/core/base/internal';
 
 const HOST_NAME = /^(?=.{1,253}$)[a-z_\d-]+(?:\.[a-z_\d-]+)*$/;
 const RESERVED_NAME = /^(?:localhost|member-\d+|[\d.]+)$/;

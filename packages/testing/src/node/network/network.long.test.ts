@@ -1,6 +1,6 @@
 /** Tests TCP and HTTP as programs see them, while frames are lost, delayed, duplicated and reordered. */
 import { type FaultSource, network, partition, seconds } from '@polder/core/simulation';
-import { NORMAL_NETWORK } from '@polder/core/simulator';
+import { NORMAL_NETWORK } from '@polder/core/simulation/internal';
 import { describe, expect, it } from 'vitest';
 import type { Host } from '../../runtime/host.ts';
 import { runProgram } from '../run-program.test-support.ts';

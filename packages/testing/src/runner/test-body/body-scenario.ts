@@ -4,7 +4,7 @@
  */
 import { pathToFileURL } from 'node:url';
 import { inspect } from 'node:util';
-import { PolderError } from '@polder/core/base';
+import { PolderError } from '@polder/core/base/internal';
 import {
   hasOccurred,
   type ProtocolTypes,
@@ -12,7 +12,7 @@ import {
   scenario,
   seconds,
   TEST_BODY_RULE,
-} from '@polder/core/simulator';
+} from '@polder/core/simulation/internal';
 import type { Harness, LoadOptions } from '../../node/modules/application.ts';
 import type { Loader } from '../../node/modules/loader.ts';
 import { loadToolchain } from '../../node/modules/toolchain.ts';

@@ -2,8 +2,8 @@
  * Faults for test bodies. A body lasts a few milliseconds and its tasks share one process, so a scenario's faults, which
  * hit a whole member at a random time, would miss. These faults hit one response.
  */
-import { PolderError } from '@polder/core/base';
-import { milliseconds, seconds } from '@polder/core/simulator';
+import { PolderError } from '@polder/core/base/internal';
+import { milliseconds, seconds } from '@polder/core/simulation/internal';
 import type { Receiver } from '../../node/modules/application.ts';
 import type { Connection } from '../../node/network/connection.ts';
 import type { Host } from '../../runtime/host.ts';

@@ -2,7 +2,7 @@
  * Stubs that replace the test runner and `@polder/testing` when a test file is loaded inside the simulator. Loading the
  * file collects its tests and hooks, but does not run them.
  */
-import { milliseconds, seconds } from '@polder/core/simulator';
+import { milliseconds, seconds } from '@polder/core/simulation/internal';
 import { NotSimulated } from '../../node/not-simulated.ts';
 
 export type TestBody = () => unknown;

@@ -2,7 +2,7 @@
  * The settings of one simulated run of the job queue. Each seed enables a random subset of the features and faults,
  * because some features mask bugs in others (Groce et al., "Swarm Testing", 2012).
  */
-import { DEFAULT_LIMITS } from '@polder/core/kv';
+import { DEFAULT_LIMITS } from '@polder/core/kv/internal';
 import { DEFAULT_TTL_MS } from '../../../recipes/shared/leases.ts';
 import type { Priority } from '../../../store/types.ts';
 import { type Condition, randomCondition } from '../conditions.ts';

@@ -2,21 +2,16 @@
 
 export type {
   DrawnOperation,
-  DrawnStory,
-  DrawnViolation,
   FaultKind,
   FaultSpan,
   HistoryDrawing,
-  LeaderSpan,
 } from './history-drawing.ts';
 export { drawHtml } from './html.ts';
 export {
   type DrawnMessage,
-  drawSpaceTimeSvg,
   drawSpaceTimeText,
   type MemberChange,
   type MemberState,
   type SpaceTimeDrawing,
-  type SpaceTimeText,
 } from './space-time.ts';
-export { drawText, type TextDrawing } from './text.ts';
+export { drawText } from './text.ts';

@@ -1,13 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import {
-  checkLinearizable,
-  checkTransactions,
-  detectHistoryFormat,
-  type HistoryEvent,
-  pairOperations,
-  readHistory,
-} from '../index.ts';
+import { checkLinearizable, checkTransactions, type HistoryEvent, pairOperations, readHistory } from '../index.ts';
 import { EdnReader } from './edn.ts';
+import { detectHistoryFormat } from './read-history.ts';
 
 /** The same small history in each format: a timed-out write that is then read, and a failed cas. */
 const LOG = `INFO  jepsen.core - Run starting

@@ -1,9 +1,12 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
-import { encodeKvRequest, type KvRequest, KvStateMachine, type RequestOp, type ResponseOp } from '../../../kv/index.ts';
+import { encodeKvRequest } from '../../../kv/codec.ts';
+import type { KvRequest, RequestOp, ResponseOp } from '../../../kv/request.ts';
+import { KvStateMachine } from '../../../kv/state-machine.ts';
 import { createRandomInt, type RandomInt } from '../clients.test-support.ts';
-import { checkKv, formatHistory, type HistoryEvent, type KvHistoryRequest, type KvHistoryResponse } from '../index.ts';
+import { checkKv, formatHistory, type HistoryEvent } from '../index.ts';
+import type { KvHistoryRequest, KvHistoryResponse } from './kv-operation.ts';
 import { KvState, responseMatches } from './kv-state.ts';
 
 /** Polder's own store, adapted to the checker's request and response format. */

@@ -1,6 +1,6 @@
 /** V5 to V7 in the titles refer to checkers/SPEC.md. The name of each watch begins with its member, such as `m2`. */
 import { beforeEach, expect, test } from 'vitest';
-import { type MemberReport, type ReportedChange, RevisionChecker } from '../index.ts';
+import { type MemberReport, type ReportedChange, RevisionChecker } from './reported-revisions.ts';
 
 let violations: string[];
 let checker: RevisionChecker;

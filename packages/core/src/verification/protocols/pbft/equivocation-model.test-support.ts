@@ -18,8 +18,8 @@ import {
   writePbftMessage,
 } from '../../../consensus/pbft/index.ts';
 import { Proofs } from '../../../consensus/pbft/proofs.ts';
-import type { Goal, Model, Property } from '../../explore/index.ts';
 import { byteKey, Interner } from '../../explore/interned.ts';
+import type { Goal, Model, Property } from '../../explore/model.ts';
 import { createSigner } from './frames.ts';
 import { encodeOperation, RegisterStore } from './register-store.ts';
 

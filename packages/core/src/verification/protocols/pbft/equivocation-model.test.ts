@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { explore } from '../../explore/index.ts';
+import { explore } from '../../explore/explorer.ts';
 import { EquivocationModel, type EquivocationOptions } from './equivocation-model.test-support.ts';
 
 const FIRST_VIEW: EquivocationOptions = { allowViewChange: false };

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { explore } from '../../explore/index.ts';
+import { explore } from '../../explore/explorer.ts';
 import { runOnce } from '../../simulation/search/run.ts';
 import { unreachedConditions } from '../../simulation/search/search.ts';
 import type { Trace } from '../../simulation/search/trace.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ByteReader, text, utf8 } from '../../../base/bytes.ts';
-import { KvStateMachine } from '../../../kv/index.ts';
+import { KvStateMachine } from '../../../kv/state-machine.ts';
 import { Simulation } from '../../simulation/simulation.ts';
 import type { StoreOutcome } from '../store/types.ts';
 import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';

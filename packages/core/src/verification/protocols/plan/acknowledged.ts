@@ -1,4 +1,5 @@
-import { compareTags, type Tag } from '../../../registers/index.ts';
+import type { Tag } from '../../../registers/index.ts';
+import { compareTags } from '../../../registers/version.ts';
 import { MAX_VERSIONS_BEHIND } from './measurements.ts';
 
 interface Write {

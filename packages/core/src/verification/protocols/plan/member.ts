@@ -8,9 +8,8 @@ import {
   type RegisterRequest,
   RegistersHost,
   type RegisterTiming,
-  readRegisterRequest,
-  writeRegisterRequest,
 } from '../../../registers/index.ts';
+import { readRegisterRequest, writeRegisterRequest } from '../../../registers/request.ts';
 import type { Environment, Process, Protocol, ProtocolRun } from '../../simulation/protocol.ts';
 import { HostedProcess } from '../registers/hosted.ts';
 import { registerOutcomeAfterCrash, registers } from '../registers/index.ts';

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { LEVELS, type Level, REGISTER_TIMING } from '../../../registers/index.ts';
+import { LEVELS, type Level } from '../../../registers/index.ts';
+import { REGISTER_TIMING } from '../../../registers/options.ts';
 import type { Latency } from '../../simulation/world/latency.ts';
 import type { Kind } from './measurements.ts';
 import { Plan, type PlanReport } from './plan.ts';

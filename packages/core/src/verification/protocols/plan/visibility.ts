@@ -1,6 +1,7 @@
 /** Measures t-visibility: how long after its acknowledgement a write becomes visible to reads. */
 import { defined } from '../../../base/assert.ts';
-import { compareTags, LEVELS, type Level, type RegisterOutcome, type Tag } from '../../../registers/index.ts';
+import { LEVELS, type Level, type RegisterOutcome, type Tag } from '../../../registers/index.ts';
+import { compareTags } from '../../../registers/version.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
 import { SchedulingActor } from './agent.ts';
 import type { PlanTypes } from './member.ts';

@@ -1,7 +1,8 @@
 /** Checks reads of expiring values against the members' wall clocks (REG24). The values of a key must be unique. */
 import { text } from '../../../base/bytes.ts';
 import { type FieldSerializer, SerializableState, varint } from '../../../consensus/codecs.ts';
-import { compareTags, type RegisterOutcome, type RegisterRequest, type Tag } from '../../../registers/index.ts';
+import type { RegisterOutcome, RegisterRequest, Tag } from '../../../registers/index.ts';
+import { compareTags } from '../../../registers/version.ts';
 import { json, jsonMap } from '../../simulation/json-codecs.ts';
 
 interface ExpiringWrite {

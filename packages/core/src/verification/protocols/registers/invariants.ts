@@ -1,15 +1,8 @@
 /** Checks that acknowledged writes survive, and counts events for coverage. */
-import { readVectorClock, writeVectorClock } from '../../../clocks/index.ts';
+import { readVectorClock, writeVectorClock } from '../../../clocks/vector-clock-codec.ts';
 import { bool, type FieldSerializer, map, record, SerializableState, varint } from '../../../consensus/codecs.ts';
-import {
-  compareTags,
-  type DurableSummary,
-  type HostStatus,
-  type RegisterOutcome,
-  type RegisterRequest,
-  type Tag,
-} from '../../../registers/index.ts';
-import { dominatesOrEquals, laterTag } from '../../../registers/version.ts';
+import type { DurableSummary, HostStatus, RegisterOutcome, RegisterRequest, Tag } from '../../../registers/index.ts';
+import { compareTags, dominatesOrEquals, laterTag } from '../../../registers/version.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import { ExpiryInvariants } from './expiry-invariants.ts';
 import { toHex } from './hexadecimal.ts';

@@ -1,14 +1,8 @@
 import { ByteReader, encodeToBytes } from '../../../base/bytes.ts';
 import { bool, type FieldSerializer, map, record, varint } from '../../../consensus/codecs.ts';
 import { type Codec } from '../../../consensus/replica.ts';
-import {
-  type RegisterOutcome,
-  type RegisterRequest,
-  RegistersHost,
-  readRegisterRequest,
-  rejectionOutcome,
-  writeRegisterRequest,
-} from '../../../registers/index.ts';
+import { type RegisterOutcome, type RegisterRequest, RegistersHost } from '../../../registers/index.ts';
+import { readRegisterRequest, rejectionOutcome, writeRegisterRequest } from '../../../registers/request.ts';
 import { REGISTER_RULES } from '../../../registers/rules.ts';
 import { omitUndefined } from '../../simulation/optional-fields.ts';
 import type { Environment, Process } from '../../simulation/protocol.ts';

@@ -2,13 +2,9 @@
 
 import { assert } from '../../../base/assert.ts';
 import { ByteReader, type ByteWriter, equalBytes, text } from '../../../base/bytes.ts';
-import {
-  isWrite,
-  REGISTER_MESSAGE_TYPES,
-  type RegisterOutcome,
-  type RegisterRequest,
-} from '../../../registers/index.ts';
-import { type RegisterMessage, readRegisterMessage } from '../../../registers/message.ts';
+import type { RegisterOutcome, RegisterRequest } from '../../../registers/index.ts';
+import { REGISTER_MESSAGE_TYPES, type RegisterMessage, readRegisterMessage } from '../../../registers/message.ts';
+import { isWrite } from '../../../registers/request.ts';
 import type { Version } from '../../../registers/version.ts';
 import { checkProtocolArguments } from '../../simulation/argument-validators.ts';
 import type {

@@ -20,6 +20,8 @@ export interface RegistersSimulationOptions {
   readonly buckets?: RegistersOptions['buckets'];
   /** The data that the members start with. */
   readonly initial?: RegistersOptions['initial'];
+  /** Has no effect: the registers always use the newest rules. */
+  readonly upgradeAfterUs?: number;
   /** Membership changes. Default: the members stay the same. */
   readonly changes?: MemberChanges;
 }

@@ -5,8 +5,9 @@ import { CHECKPOINT_RULES, type CheckpointRules, type SnapshotRules } from '../.
 import type { StallRules } from '../../../driver/stall-detector.ts';
 import type { RepairRules } from '../../../driver/store-repair.ts';
 import type { Transaction } from '../../../kv/engine.ts';
-import { type KvRequest, type KvResult, Lessor } from '../../../kv/index.ts';
 import type { IntegrityRules } from '../../../kv/integrity/rules.ts';
+import { Lessor } from '../../../kv/lease/lessor.ts';
+import type { KvRequest, KvResult } from '../../../kv/request.ts';
 import type { WatchRules } from '../../../kv/watch/index.ts';
 import type { LogRules } from '../../../log/index.ts';
 import type { Clock, DiskResult, World } from '../../../world/world.ts';

@@ -9,7 +9,8 @@ import {
   STRING,
 } from '../../../base/argument-checks.ts';
 import { PolderError } from '../../../base/error.ts';
-import { decodeKvRequest, encodeKvRequest, isReadOnly, type KvRequest, type KvResult } from '../../../kv/index.ts';
+import { decodeKvRequest, encodeKvRequest } from '../../../kv/codec.ts';
+import { isReadOnly, type KvRequest, type KvResult } from '../../../kv/request.ts';
 import { type SimulatedDuration, toMicroseconds } from '../../simulation/duration.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
 import type { StoreOutcome, StoreTypes } from './types.ts';

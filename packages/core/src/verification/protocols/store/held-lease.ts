@@ -3,7 +3,9 @@ import { type FieldSerializer, SerializableState, varint } from '../../../consen
 import { votingSets } from '../../../consensus/configuration.ts';
 import type { Configuration } from '../../../consensus/replica.ts';
 import type { Driver } from '../../../driver/index.ts';
-import { encodeKvRequest, type KvRequest, type KvResult, type Lessor } from '../../../kv/index.ts';
+import { encodeKvRequest } from '../../../kv/codec.ts';
+import type { Lessor } from '../../../kv/lease/lessor.ts';
+import type { KvRequest, KvResult } from '../../../kv/request.ts';
 import { FAULTS, type Fault, isRepair } from '../../simulation/faults/fault.ts';
 import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';

@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import { ByteReader, text, utf8 } from '../../../base/bytes.ts';
 import type { PaxosMessage } from '../../../consensus/paxos/index.ts';
 import type { RaftMessage } from '../../../consensus/raft/index.ts';
-import { KvStateMachine } from '../../../kv/index.ts';
+import { KvStateMachine } from '../../../kv/state-machine.ts';
 import type { Protocol, RunContext } from '../../simulation/protocol.ts';
 import { PAXOS_DEFINITION } from '../paxos/protocol.ts';
 import { RAFT_DEFINITION } from '../raft/definition.ts';

@@ -1,7 +1,7 @@
 /** A durable store keeps large values in a separate tree. The default Raft scenario writes a few such values. */
 import { describe, expect, it, vi } from 'vitest';
-import { LARGE_VALUES_TREE } from '../../../kv/index.ts';
 import { MemoryEngine } from '../../../kv/memory-engine.ts';
+import { LARGE_VALUES_TREE } from '../../../kv/open-store.ts';
 import { generalRaft } from '../raft/searches.ts';
 
 describe('members that store large values separately', () => {

@@ -3,7 +3,8 @@
  * The TTL counts from the send time of the last acknowledged grant or keep-alive.
  */
 import { type FieldSerializer, SerializableState, varint } from '../../../consensus/codecs.ts';
-import type { KvRequest, KvResult, Lease } from '../../../kv/index.ts';
+import type { Lease } from '../../../kv/lease/lease.ts';
+import type { KvRequest, KvResult } from '../../../kv/request.ts';
 import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
 import { HELD_LEASE_ID } from './held-lease.ts';

@@ -12,7 +12,7 @@ import type {
   ReplicaStatus,
 } from '../../../consensus/replica.ts';
 import type { SnapshotSource, SnapshotStage, StateMachine } from '../../../consensus/state-machine.ts';
-import { type DurableKvOptions, DurableKvStateMachine } from '../../../kv/index.ts';
+import { type DurableKvOptions, DurableKvStateMachine } from '../../../kv/durable-state-machine.ts';
 import type { WatchHistory } from './watch-clients.ts';
 
 /** Passes each event of a replica to `step`, which decides what the replica receives. */

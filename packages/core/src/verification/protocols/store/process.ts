@@ -16,16 +16,12 @@ import { RulesUpgrade } from '../../../consensus/rules-upgrade.ts';
 import type { StateMachine } from '../../../consensus/state-machine.ts';
 import type { Timekeeper } from '../../../consensus/timekeeper.ts';
 import { type ClientPort, Driver } from '../../../driver/index.ts';
-import {
-  decodeKvRequest,
-  encodeKvRequest,
-  isCorruptStore,
-  type KvRequest,
-  type KvResult,
-  KvStateMachine,
-  type Lessor,
-} from '../../../kv/index.ts';
+import { decodeKvRequest, encodeKvRequest } from '../../../kv/codec.ts';
+import { isCorruptStore } from '../../../kv/integrity/damage.ts';
 import { INTEGRITY_RULES } from '../../../kv/integrity/rules.ts';
+import type { Lessor } from '../../../kv/lease/lessor.ts';
+import type { KvRequest, KvResult } from '../../../kv/request.ts';
+import { KvStateMachine } from '../../../kv/state-machine.ts';
 import { WATCH_RULES } from '../../../kv/watch/index.ts';
 import { LOG_RULES } from '../../../log/index.ts';
 import type { DiskResult } from '../../../world/world.ts';

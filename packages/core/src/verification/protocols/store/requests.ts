@@ -1,7 +1,9 @@
 /** Encodes clients' requests, interprets the responses, and reports lease grants to the invariants. */
 import { ByteWriter, text } from '../../../base/bytes.ts';
 import { type FieldSerializer, map, record, SerializableState, varint } from '../../../consensus/codecs.ts';
-import { encodeKvRequest, type KvRequest, type KvResponse, type Lessor } from '../../../kv/index.ts';
+import { encodeKvRequest } from '../../../kv/codec.ts';
+import type { Lessor } from '../../../kv/lease/lessor.ts';
+import type { KvRequest, KvResponse } from '../../../kv/request.ts';
 import type { ClientResponse, Environment, Json } from '../../simulation/protocol.ts';
 import type { LeaseSafety } from './lease-invariants.ts';
 import type { StoreOutcome, StoreRequest } from './types.ts';

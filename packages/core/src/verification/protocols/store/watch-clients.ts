@@ -8,18 +8,17 @@ import { crc32c } from '../../../base/crc32c.ts';
 import { type FieldSerializer, objectCodec, SerializableState, varint } from '../../../consensus/codecs.ts';
 import type { Entry } from '../../../consensus/replica.ts';
 import { successor } from '../../../kv/bounds.ts';
-import {
-  type KvResult,
-  KvStateMachine,
-  type Watch,
-  type Watchable,
-  type WatchBatch,
-  Watches,
-} from '../../../kv/index.ts';
+import type { KvResult } from '../../../kv/request.ts';
+import { KvStateMachine } from '../../../kv/state-machine.ts';
 import type { Version } from '../../../kv/version.ts';
 import type { VersionedStore } from '../../../kv/versioned-store.ts';
 import type { WatchLimits, WatchRules } from '../../../kv/watch/index.ts';
-import { type ReportedChange, RevisionChecker, type RevisionCheckerState } from '../../checkers/index.ts';
+import { type Watch, type Watchable, type WatchBatch, Watches } from '../../../kv/watch/index.ts';
+import {
+  type ReportedChange,
+  RevisionChecker,
+  type RevisionCheckerState,
+} from '../../checkers/revisions/reported-revisions.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 
 /**

@@ -3,7 +3,7 @@
 import type { RaftMessage } from '../../../consensus/raft/message.ts';
 import type { Effect, Entry, Outbox, ReplicaEvent, ReplicaStatus } from '../../../consensus/replica.ts';
 import type { StateMachine } from '../../../consensus/state-machine.ts';
-import type { KvRequest, KvResult } from '../../../kv/index.ts';
+import type { KvRequest, KvResult } from '../../../kv/request.ts';
 import type { DiskOperation, World } from '../../../world/world.ts';
 import type { RaftBugHooks } from '../raft/protocol.ts';
 import type { DiskInterceptor, MemberInfo, BugHooks as StoreBugHooks } from '../store/bug-hooks.ts';

@@ -13,7 +13,7 @@ export {
   type ShutdownMode,
 } from './fault.ts';
 export { aimAt } from './groups.ts';
-export { Nemesis, type NemesisOptions } from './nemesis.ts';
+export { Nemesis } from './nemesis.ts';
 export { network } from './networks.ts';
 export { partition } from './partitions.ts';
 export * from './processes.ts';

@@ -1,5 +1,4 @@
 export type {
-  MemberOutput,
   Message,
   Participant,
   ParticipantsOptions,
@@ -7,6 +6,6 @@ export type {
   StateInvariant,
   States,
 } from './participant.ts';
-export type { ParticipantStatus } from './process.ts';
+
 export { type ParticipantTypes, participants } from './protocol.ts';
 export { Storage as ParticipantStorage } from './storage.ts';

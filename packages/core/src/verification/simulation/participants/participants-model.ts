@@ -4,7 +4,7 @@
  */
 import { assert, defined, unreachable } from '../../../base/assert.ts';
 import { type ExplorationBounds, type ExplorationReport, exploreModel } from '../../explore/exploration.ts';
-import type { Model } from '../../explore/index.ts';
+import type { Model } from '../../explore/model.ts';
 import type { Json } from '../protocol.ts';
 import type { ClientOperation } from '../workloads/workload.ts';
 import type { Message, Participant, ParticipantsOptions, Self, States } from './participant.ts';

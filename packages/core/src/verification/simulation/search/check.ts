@@ -12,9 +12,9 @@ import {
   checkTransactions,
   type HistoryEvent,
   LinearizabilityChecker,
-  MODELS,
   pairOperations,
 } from '../../checkers/index.ts';
+import { MODELS } from '../../checkers/models/infer.ts';
 import { deepCopy } from '../json-codecs.ts';
 import type { States } from '../participants/index.ts';
 

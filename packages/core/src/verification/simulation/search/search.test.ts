@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import {
-  addReports,
   check,
   crash,
   directWorkload,
@@ -13,6 +12,7 @@ import {
   scenario,
   type Trace,
 } from '../../index.ts';
+import { addReports } from './search.ts';
 
 const replicas = participants({
   name: 'echo',

@@ -1,5 +1,5 @@
 export { causalSlice } from './causal-slice.ts';
-export { createDrawing, type FormatStoryOptions, formatStory } from './drawing.ts';
+export { createDrawing, formatStory } from './drawing.ts';
 export type { StoryMoment } from './format.ts';
 export { narrateStory } from './format-program.ts';
 export { hasProgramActions } from './program-slice.ts';

@@ -5,10 +5,6 @@ import {
   causalSlice,
   directWorkload,
   formatStory,
-  generalPaxos,
-  generalPbft,
-  generalRaft,
-  generalRegisters,
   type Json,
   linearizable,
   type Participant,
@@ -25,6 +21,10 @@ import {
   type Trace,
   type TracedFrame,
 } from '../../index.ts';
+import { generalPaxos } from '../../protocols/paxos/searches.ts';
+import { generalPbft } from '../../protocols/pbft/index.ts';
+import { generalRaft } from '../../protocols/raft/searches.ts';
+import { generalRegisters } from '../../protocols/registers/index.ts';
 
 type Message = { readonly type: 'ask' | 'have'; readonly id: number; readonly f: string; readonly value: Json };
 

@@ -3,7 +3,6 @@ export {
   type ClientOperation,
   directWorkload,
   done,
-  type Step,
   type Workload,
   type WorkloadContext,
 } from './workload.ts';

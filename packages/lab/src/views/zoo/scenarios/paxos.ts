@@ -1,13 +1,6 @@
-import type { Outbox, PaxosMessage } from '@polder/core';
-import {
-  consistent,
-  createEmptyBugHooks,
-  PAXOS_BUGS,
-  type PaxosSimulationOptions,
-  paxos,
-  type RunReport,
-  scenario,
-} from '@polder/core/simulation';
+import type { Outbox, PaxosMessage } from '@polder/core/internal';
+import { createEmptyBugHooks, PAXOS_BUGS } from '@polder/core/protocols/internal';
+import { consistent, type PaxosSimulationOptions, paxos, type RunReport, scenario } from '@polder/core/simulation';
 import { type AnyScenario, type GetRecorder, LATENCY, TIMING } from '../../../engine/engine.ts';
 import { createPaxosOptions } from '../../../engine/paxos.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type WriteIndexes } from '../bug-scenario.ts';

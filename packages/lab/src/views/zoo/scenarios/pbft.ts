@@ -1,11 +1,5 @@
-import {
-  directWorkload,
-  linearizable,
-  PBFT_BUGS,
-  type PbftSimulationOptions,
-  pbft,
-  scenario,
-} from '@polder/core/simulation';
+import { PBFT_BUGS } from '@polder/core/protocols/internal';
+import { directWorkload, linearizable, type PbftSimulationOptions, pbft, scenario } from '@polder/core/simulation';
 import { type AnyScenario, LATENCY } from '../../../engine/engine.ts';
 import { TIMING } from '../../../engine/pbft.ts';
 import { type BugScenario, scenarioName } from '../bug-scenario.ts';

@@ -1,14 +1,6 @@
-import type { Outbox, RaftMessage, RaftRules, Replica } from '@polder/core';
-import {
-  BUGS,
-  consistent,
-  createEmptyBugHooks,
-  type RaftTypes,
-  type RunReport,
-  raft,
-  type Scenario,
-  scenario,
-} from '@polder/core/simulation';
+import type { Outbox, RaftMessage, RaftRules, Replica } from '@polder/core/internal';
+import { BUGS, createEmptyBugHooks } from '@polder/core/protocols/internal';
+import { consistent, type RaftTypes, type RunReport, raft, type Scenario, scenario } from '@polder/core/simulation';
 import { type AnyScenario, type GetRecorder, type Instrumentation, LATENCY, TIMING } from '../../../engine/engine.ts';
 import { createRaftOptions } from '../../../engine/raft.ts';
 import type { AnyRun } from '../../../engine/recorder.ts';

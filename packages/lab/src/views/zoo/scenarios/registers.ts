@@ -4,20 +4,20 @@
  * single number, the sort key.
  */
 
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
+import { REGISTER_BUGS } from '@polder/core/protocols/internal';
 import type { RegistersHost, Tag } from '@polder/core/registers';
 import {
-  done,
   type Json,
   linearizable,
   type Protocol,
-  REGISTER_BUGS,
   type RegistersClientRequest,
   type RegistersTypes,
   registers,
   type Scenario,
   scenario,
 } from '@polder/core/simulation';
+import { done } from '@polder/core/simulation/internal';
 import { type AnyScenario, LATENCY, TIMING } from '../../../engine/engine.ts';
 import type { MessageLabel, ProtocolAdapter } from '../../../engine/recorder.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName } from '../bug-scenario.ts';

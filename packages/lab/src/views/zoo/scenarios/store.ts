@@ -1,5 +1,5 @@
 /** The zoo's workloads for the replicated key-value store, and the detection of lost writes. */
-import type { Effect, Outbox } from '@polder/core';
+import type { Effect, Outbox } from '@polder/core/internal';
 import { kv, type RaftTypes, type RunReport, type Workload } from '@polder/core/simulation';
 import { toLogEntry } from '../../../engine/entry-text.ts';
 import type { WriteIndexes } from '../bug-scenario.ts';

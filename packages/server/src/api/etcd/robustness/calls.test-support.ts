@@ -1,5 +1,5 @@
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcClient } from '@polder/client/grpc/client';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/internal/grpc/client';
 import { onTestFinished } from 'vitest';
 import { Client } from '../../../testing/client.ts';
 import { createWatchClient, type WatchStream } from '../../../testing/watch-client.ts';

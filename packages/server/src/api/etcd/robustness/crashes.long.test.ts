@@ -1,6 +1,6 @@
 /** Crash tests: members run as child processes of the built CLI, and are killed or paused. */
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { utf8 } from '@polder/core';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { utf8 } from '@polder/core/internal';
 import { polderProgram } from '@polder/test-support/polder-process';
 import { ProcessCluster, type ProcessMember } from '@polder/test-support/process-cluster';
 import { waitFor } from '@polder/test-support/waiting';

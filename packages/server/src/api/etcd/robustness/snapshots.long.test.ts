@@ -2,8 +2,8 @@
  * These tests force snapshot installations. They partition a follower until the leader has truncated the log entries
  * that the follower needs.
  */
-import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
-import { utf8 } from '@polder/core';
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, STABLE_TIMING, startClusterOf } from '@polder/test-support/in-process-cluster';
 import { afterEach, expect, test } from 'vitest';

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { WatchResponse } from '@polder/client/generated/etcdserverpb/rpc';
-import { utf8 } from '@polder/core';
+import { WatchResponse } from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { utf8 } from '@polder/core/internal';
 import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { startMember } from '../../../embed/member/member.ts';

@@ -1,5 +1,5 @@
 /** The JSON gateway: etcd's API at the paths of grpc-gateway. It is loaded lazily, because few members need it. */
-import { GrpcCode } from '@polder/client/grpc/status';
+import { GrpcCode } from '@polder/client/internal/grpc/status';
 import { type ClusterInstance, INSTANCE_HEADER } from '../../grpc/cluster-instance.ts';
 import type { GrpcMeter, GrpcMethods } from '../../grpc/server.ts';
 import type { FindScheduler } from '../../scheduling.ts';

@@ -1,4 +1,4 @@
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import { decodeStrictUtf8 } from '../../../base/unicode.ts';
 import type { HttpRequest } from '../exchange.ts';
 import { invalidArgumentError } from './json-request.ts';

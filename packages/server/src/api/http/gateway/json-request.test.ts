@@ -1,6 +1,6 @@
 /** Tests the ProtoJSON rules for values. */
-import { PutRequest } from '@polder/client/generated/etcdserverpb/rpc';
-import { GrpcCode } from '@polder/client/grpc/status';
+import { PutRequest } from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { GrpcCode } from '@polder/client/internal/grpc/status';
 import { expect, test } from 'vitest';
 import { createJsonCodec } from './messages.ts';
 

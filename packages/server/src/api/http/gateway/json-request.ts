@@ -3,7 +3,7 @@
  * malformed Base64 and hexadecimal integers, rejects `"1e3"`, and cannot see duplicate fields.
  */
 import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';
-import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 
 /** Matches a JSON string, and the colon after it if it is a field name. */
 const STRING = /"([^"\\]*(?:\\.[^"\\]*)*")(\s*:)?/gs;

@@ -1,7 +1,7 @@
 /** Converts gRPC messages to and from JSON, using the same descriptors as gRPC server reflection. */
 import { create, createFileRegistry, fromBinary, fromJson, type JsonValue, toBinary, toJson } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt';
-import { defined } from '@polder/core';
+import { defined } from '@polder/core/internal';
 import { descriptors } from '../../../generated/descriptors.ts';
 import { invalidArgumentError, parseRequest } from './json-request.ts';
 

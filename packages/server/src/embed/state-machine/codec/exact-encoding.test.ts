@@ -1,6 +1,5 @@
 import { deepStrictEqual } from 'node:assert';
-import { text, utf8 } from '@polder/core';
-import { concatBytes } from '@polder/core/internal';
+import { concatBytes, text, utf8 } from '@polder/core/internal';
 import { expect, test } from 'vitest';
 import { encodeAll, jsonCodec, stateCodec } from './codec.ts';
 import { ExactDecoding } from './exact-decoding.ts';

@@ -3,8 +3,7 @@
  * parts, and `JSON.parse` decodes each part.
  */
 
-import { text } from '@polder/core';
-import { concatBytes } from '@polder/core/internal';
+import { concatBytes, text } from '@polder/core/internal';
 import { EMPTY_BYTES } from './json-encoding.ts';
 
 /** An incremental decoder for one value. */

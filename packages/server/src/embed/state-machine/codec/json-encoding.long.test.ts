@@ -1,5 +1,4 @@
-import { text } from '@polder/core';
-import { concatBytes } from '@polder/core/internal';
+import { concatBytes, text } from '@polder/core/internal';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeAll } from './codec.ts';

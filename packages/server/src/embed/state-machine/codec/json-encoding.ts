@@ -7,7 +7,7 @@
  * *parts*, and shares its strings with the original. If memory is low, each part is encoded as soon as it is copied.
  */
 import { types } from 'node:util';
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
 import { isHeapAbove } from '../../../base/heap-budget.ts';
 
 export const EMPTY_BYTES = new Uint8Array(0);

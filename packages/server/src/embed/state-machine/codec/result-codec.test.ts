@@ -1,4 +1,4 @@
-import { text } from '@polder/core';
+import { text } from '@polder/core/internal';
 import { expect, onTestFinished, test } from 'vitest';
 import { startReplicated } from '../replicated.ts';
 import { resultCodec } from './result-codec.ts';

@@ -1,6 +1,5 @@
 /** Encodes the results of commands. That copies them, because they may alias state that changes later. */
-import { PolderError } from '@polder/core';
-import { concatBytes } from '@polder/core/internal';
+import { concatBytes, PolderError } from '@polder/core/internal';
 import { requireSync } from '../callbacks.ts';
 import type { ValueCodec } from '../state-machine.ts';
 import { DICTIONARY, EXACT_KINDS } from './changes.ts';

@@ -7,7 +7,7 @@
  *
  * Items are the elements of an array or a set, or the keys and values of a map. `ordinal` counts the opened objects.
  */
-import { utf8 } from '@polder/core';
+import { utf8 } from '@polder/core/internal';
 
 /** No JSON text begins like this. Releases that know only JSON fail to parse it, and quote it in their error. */
 export const EXTENDED_HEADER = utf8('Upgrade Polder\n');

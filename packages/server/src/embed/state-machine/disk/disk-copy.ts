@@ -8,8 +8,7 @@
  * then the SHA-256 of all preceding bytes (32 bytes).
  */
 import { createHash, type Hash } from 'node:crypto';
-import { assert, isCorruptStore, PolderError, type SnapshotSource } from '@polder/core';
-import { concatBytes } from '@polder/core/internal';
+import { assert, concatBytes, isCorruptStore, PolderError, type SnapshotSource } from '@polder/core/internal';
 import { asError } from '../../../base/errors.ts';
 import { ignoreRejection, requireSync } from '../callbacks.ts';
 import { stateMachineError } from '../execution.ts';

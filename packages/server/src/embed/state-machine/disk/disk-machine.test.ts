@@ -1,6 +1,6 @@
 /** Tests the failure paths of a user's disk-backed state machine, including abandoned snapshot transfers. */
 import { readdirSync } from 'node:fs';
-import { type DiskResult, utf8 } from '@polder/core';
+import { type DiskResult, utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { encodePlain } from '../../sessions/envelope.ts';

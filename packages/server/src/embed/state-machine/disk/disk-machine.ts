@@ -18,7 +18,7 @@ import {
   type RulesVersion,
   type SnapshotSource,
   type SnapshotStage,
-} from '@polder/core';
+} from '@polder/core/internal';
 import { asError } from '../../../base/errors.ts';
 import { toFatalFailure, toStoreFailure } from '../../../base/system-errors.ts';
 import { syncDirectory } from '../../../storage/disk/sync-directory.ts';

@@ -1,6 +1,6 @@
 /** Starts a member that replicates a user-defined, disk-backed state machine. */
 
-import { PolderError, protocolOf } from '@polder/core';
+import { PolderError, protocolOf } from '@polder/core/internal';
 import { WELL_FORMED_STRING } from '../../../base/arguments.ts';
 import { Host } from '../../../host/host.ts';
 import type { StorageLocation } from '../../../host/hosted.ts';

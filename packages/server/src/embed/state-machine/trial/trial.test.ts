@@ -1,5 +1,5 @@
 /** What a snapshot does with values that JSON changes. */
-import { ByteReader, ByteWriter, text } from '@polder/core';
+import { ByteReader, ByteWriter, text } from '@polder/core/internal';
 import { describe, expect, test, vi } from 'vitest';
 import { encodePlain } from '../../sessions/envelope.ts';
 import { jsonCodec, stateCodec } from '../codec/codec.ts';

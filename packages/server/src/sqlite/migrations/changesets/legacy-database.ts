@@ -6,7 +6,7 @@
 import { closeSync, fsync, openSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
-import { ByteReader, ByteWriter, PolderError, SessionTable } from '@polder/core';
+import { ByteReader, ByteWriter, PolderError, SessionTable } from '@polder/core/internal';
 import { getSqliteCode, openDatabase, prepareWrite, quoteName, SQLITE } from '../../sql/database.ts';
 import { digestToName, hashSql } from '../../sql/internal-tables.ts';
 import { Reader } from '../../sql/reader.ts';

@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { PolderError } from '@polder/core';
+import { PolderError } from '@polder/core/internal';
 import type { SqliteMachine } from '../../machine/machine.ts';
 import type { SqliteMember } from '../../member.ts';
 import { Subprocess } from '../../subprocess/subprocess.ts';

@@ -7,8 +7,9 @@
 import { utf8 } from '../../../../base/bytes.ts';
 import { type QuorumPurpose, RAFT_RULES } from '../../../../consensus/raft/index.ts';
 import type { ReplicaStatus } from '../../../../consensus/replica.ts';
-import { type KvResult, type LeaseId, Lessor } from '../../../../kv/index.ts';
-import { LESSOR_RULES } from '../../../../kv/lease/lessor.ts';
+import type { LeaseId } from '../../../../kv/lease/lease.ts';
+import { LESSOR_RULES, Lessor } from '../../../../kv/lease/lessor.ts';
+import type { KvResult } from '../../../../kv/request.ts';
 import type { Clock } from '../../../../world/world.ts';
 import type { Recording } from '../../zoo/recording.ts';
 import { withRecording } from '../../zoo/store-recording.ts';

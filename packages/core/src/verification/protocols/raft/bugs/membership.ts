@@ -4,7 +4,7 @@
  */
 
 import { votingSets } from '../../../../consensus/configuration.ts';
-import type { KvRequest, KvResult } from '../../../../kv/index.ts';
+import type { KvRequest, KvResult } from '../../../../kv/request.ts';
 import { WrappedStateMachine } from '../../store/observed.ts';
 import { raftMembershipStorm } from '../searches.ts';
 import { defineRaftBugs } from './define-raft-bugs.ts';

@@ -3,7 +3,7 @@
  * for writes.
  */
 import { utf8 } from '../../../../base/bytes.ts';
-import type { Compare, KvRequest, RequestOp } from '../../../../kv/index.ts';
+import type { Compare, KvRequest, RequestOp } from '../../../../kv/request.ts';
 import type { Json } from '../../../simulation/protocol.ts';
 import type { SimpleKvResponse } from '../requests.ts';
 import type { StoreRequest } from '../types.ts';

@@ -1,7 +1,8 @@
 /** Tests the semantics of each workload against the key-value store itself, both sequentially and interleaved. */
 import { describe, expect, it } from 'vitest';
 import { randomAt, scaleRandom } from '../../../../base/random.ts';
-import { encodeKvRequest, KvStateMachine } from '../../../../kv/index.ts';
+import { encodeKvRequest } from '../../../../kv/codec.ts';
+import { KvStateMachine } from '../../../../kv/state-machine.ts';
 import type { Completion, Json } from '../../../simulation/protocol.ts';
 import { type ClientOperation, directWorkload, type Workload } from '../../../simulation/workloads/workload.ts';
 import { raft } from '../../raft/protocol.ts';

@@ -2,7 +2,7 @@
  * Simulates individual calls from clients to failing services. The services are models; Polder's real policies decide
  * when the clients call.
  */
-import { type Backoff, BreakerCore, BulkheadCore, NO_PERMIT, RetryCore } from '@polder/resilience/cores';
+import { type Backoff, BreakerCore, BulkheadCore, NO_PERMIT, RetryCore } from '@polder/resilience/cores/internal';
 import { VirtualPlatform } from '@polder/resilience/testing';
 import { type Call, framesUntil, type StateBand, type Timeline, type Track } from '../timeline/timeline.ts';
 

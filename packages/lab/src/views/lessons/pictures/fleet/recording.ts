@@ -1,5 +1,5 @@
 /** Computes frames that show a service and its clients during a short outage, as in the Load view. */
-import { BROWNOUT, type FleetSample, simulateFleet } from '@polder/resilience/fleet';
+import { BROWNOUT, type FleetSample, simulateFleet } from '@polder/resilience/fleet/internal';
 import { DEFAULT_SETTINGS, formatSettings, type Settings, toFleetOptions } from '../../../load/settings.ts';
 
 /** One instruction in a lesson's script for this picture. */

@@ -2,9 +2,8 @@
  * Records the frames of a lesson's animation (its "picture"). The animation shows simulator tests of Polder's Raft,
  * seed by seed, with and without an injected bug.
  */
+import { BUGS, createEmptyBugHooks } from '@polder/core/protocols/internal';
 import {
-  BUGS,
-  createEmptyBugHooks,
   type RaftSimulationOptions,
   type RaftTypes,
   Run,

@@ -2,12 +2,9 @@
  * A conformance check that compares an ordered store with a sorted array. A property test supplies a list of numbers,
  * from which the steps are derived. Throws at the first difference.
  */
-import { assert } from '../base/assert.ts';
-import { compareBytes, equalBytes } from '../base/bytes.ts';
-import type { OrderedStore } from './ordered-store.ts';
-
-/** Maximum length of the keys that the check generates. */
-export const MAX_CONFORMANCE_KEY_BYTES = 20_000;
+import assert from 'node:assert/strict';
+import { compareBytes, equalBytes } from '@polder/core/internal';
+import type { OrderedStore } from '@polder/core/kv/internal';
 
 /** Key lengths near common limits of stores. LMDB has limits of 511 and 1,978 bytes. */
 const KEY_LENGTHS = [

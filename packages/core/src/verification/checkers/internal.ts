@@ -1,0 +1,8 @@
+/** What Polder's other packages need. These names are not public, and may change in any release. */
+
+export { type DrawnOperation, drawText, type FaultSpan, type HistoryDrawing } from './drawing/index.ts';
+export { detectHistoryFormat, FORMATS, type HistoryFormat } from './formats/read-history.ts';
+export { findAlternativeModels, MODELS, normalizeFunctionNames } from './models/infer.ts';
+export { inferInitialValues } from './models/initial-value.ts';
+export { isKvHistory, type KvVerdict } from './revisions/check-kv.ts';
+export { type MemberReport, type ReportedChange, RevisionChecker } from './revisions/reported-revisions.ts';
