@@ -22,30 +22,30 @@ export interface MemberStatus {
   readonly keys: number;
   readonly revision: number;
   readonly peersReachable: readonly string[];
-  /** The peers that are reached through other members. Older releases omit this field. */
-  readonly peersRelayed?: readonly RelayedPeer[];
+  /** The peers that are reached through other members. */
+  readonly peersRelayed: readonly RelayedPeer[];
   readonly faults: readonly unknown[];
   readonly pid: number;
-  /** Why the member rejects writes, or null if it accepts them. Older releases omit this field. */
-  readonly whyNoSpace?: string | null;
-  readonly whyWaiting?: string | null;
-  readonly whySlow?: string | null;
-  readonly isLogSuspect?: boolean;
-  /** Why the CORRUPT alarm affects this member, or null if it does not. Older releases omit this field. */
-  readonly whyCorrupt?: string | null;
+  /** Why the member rejects writes, or null if it accepts them. */
+  readonly whyNoSpace: string | null;
+  readonly whyWaiting: string | null;
+  readonly whySlow: string | null;
+  readonly isLogSuspect: boolean;
+  /** Why the CORRUPT alarm affects this member, or null if it does not. */
+  readonly whyCorrupt: string | null;
   /** The error that stopped the member's registers, or null. */
-  readonly registersFailure?: string | null;
-  /** Why the member's registers reject values, or null. Older releases omit this field. */
-  readonly whyRegistersFull?: string | null;
-  /** Whether the member's disk is stalled. Older releases omit this field. */
-  readonly isDiskStalled?: boolean;
+  readonly registersFailure: string | null;
+  /** Why the member's registers reject values, or null. */
+  readonly whyRegistersFull: string | null;
+  /** Whether the member's disk is stalled. */
+  readonly isDiskStalled: boolean;
   /**
    * The member's progress in catching up after a restart. `alone` means that it found no quorum, so its reads may be
-   * stale. Older releases omit this field.
+   * stale.
    */
-  readonly catchUp?: 'underWay' | 'alone' | 'done';
-  /** The state-machine version that the cluster has agreed on. Older releases omit this field. */
-  readonly rulesVersion?: number;
+  readonly catchUp: 'underWay' | 'alone' | 'done';
+  /** The state-machine version that the cluster has agreed on. */
+  readonly rulesVersion: number;
   readonly members: readonly ConfiguredMember[];
   readonly configuration: {
     readonly index: number;

@@ -20,6 +20,8 @@ const leader: MemberStatus = {
   faults: [],
   pid: 100,
   rulesVersion: 1,
+  ...{ peersRelayed: [], whyNoSpace: null, whyWaiting: null, whySlow: null, whyCorrupt: null, catchUp: 'done' },
+  ...{ registersFailure: null, whyRegistersFull: null, isDiskStalled: false, isLogSuspect: false },
   members: memberNames(5).map((name, index) => ({ id: index + 1, name, isLearner: false, peerUrl: '', clientUrl: '' })),
   configuration: { index: 0, joint: false, nextMember: 6 },
 };

@@ -1,27 +1,11 @@
 /** What Polder's other packages need. These names are not public, and may change in any release. */
 
-export {
-  type Chart,
-  type ChartArrow,
-  type ChartBar,
-  ChartBuilder,
-  type ChartClock,
-  type ChartLane,
-  type ChartMark,
-  type ChartSpan,
-  type ChartTone,
-} from './chart.ts';
+export * from './chart.ts';
 export { escapeMarkup } from './chart-drawing.ts';
-export {
-  checkEvent,
-  countRaces,
-  directCauses,
-  eventName,
-  printableText,
-  shiVizDelimiter,
-  shiVizHeader,
-  spaceTimeSvg,
-  spaceTimeText,
-} from './event-log/index.ts';
+export { directCauses } from './event-log/causal-chain.ts';
+export { checkEvent } from './event-log/event-recorder.ts';
+export { countRaces } from './event-log/races.ts';
+export { shiVizDelimiter, shiVizHeader } from './event-log/shiviz-writer.ts';
+export { eventName, printableText, spaceTimeSvg, spaceTimeText } from './event-log/space-time.ts';
 export { compareHybridTimes } from './hybrid-clock.ts';
 export { decodeVectorClock, encodeVectorClock } from './vector-clock-codec.ts';

@@ -6,12 +6,5 @@ export { encodeToken } from './causal-context.ts';
 export { type RegisterMessage, readRegisterMessage } from './message.ts';
 export { majoritySize, REGISTER_LIMITS, REGISTER_TIMING } from './options.ts';
 export { MAX_INITIAL_BYTES, MAX_INITIAL_KEYS } from './record.ts';
-export {
-  DEFAULT_LEVEL,
-  DEFAULT_TIMEOUT_US,
-  findWriteOptionsProblem,
-  getRetryTag,
-  isWrite,
-  type TimeLeft,
-} from './request.ts';
+export * from './request.ts';
 export { compareTags, VECTOR_CLOCK } from './version.ts';

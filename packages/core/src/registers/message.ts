@@ -37,8 +37,7 @@ export interface TimeRange {
 
 /**
  * The last membership epoch in which the sender counted towards quorums: the current epoch (`now`), the previous one
- * (`before`), an older one (`earlier`), or none (`never`). Older releases send a boolean here, so
- * `never` and `now` are encoded like false and true.
+ * (`before`), an older one (`earlier`), or none (`never`).
  */
 const PARTICIPATIONS = ['never', 'now', 'before', 'earlier'] as const;
 export type Participation = (typeof PARTICIPATIONS)[number];

@@ -8,7 +8,7 @@ export interface RegistersStatus {
   readonly failure: string | null;
   /** Why clients should use another member, as in `/readyz/registers`, or null. */
   readonly notReady: string | null;
-  /** Why values are rejected with `NoSpace`, or null. Reads and deletions still work. Older releases omit this field. */
+  /** Why values are rejected with `NoSpace`, or null. Reads and deletions still work. */
   readonly whyFull?: string | null;
   /** Whether this member's wall clock is right, by the other members' clocks or else by its own log. */
   readonly clock: ClockState;

@@ -1,5 +1,8 @@
 import { expect, test } from 'vitest';
-import { EventLog, EventRecorder, readShiViz, writeShiViz } from './index.ts';
+import { EventLog } from './event-log.ts';
+import { EventRecorder } from './event-recorder.ts';
+import { readShiViz } from './shiviz-reader.ts';
+import { writeShiViz } from './shiviz-writer.ts';
 
 const record = (process: string) => new EventRecorder({ process, sink: () => {} });
 

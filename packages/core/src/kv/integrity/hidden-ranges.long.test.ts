@@ -14,7 +14,7 @@ import type { KvRequest, RangeRequest, RequestOp } from '../request.ts';
 import { KvStateMachine } from '../state-machine.ts';
 import type { VersionsView } from '../versioned-store.ts';
 import { VersionsHash } from '../versions-hash.ts';
-import { Watches } from '../watch/index.ts';
+import { Watches } from '../watch/watches.ts';
 import { apply, CorruptibleEngine, checkpoint, open, type StoredEntry } from './corruptible-engine.test-support.ts';
 import { isCorruptStore } from './damage.ts';
 

@@ -2,7 +2,9 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { text, utf8 } from '../../base/bytes.ts';
 import { encodeKvRequest } from '../codec.ts';
 import { KvStateMachine } from '../state-machine.ts';
-import { type WatchEvent, Watches, type WatchOptions } from './index.ts';
+import type { WatchEvent } from './event.ts';
+import type { WatchOptions } from './watch.ts';
+import { Watches } from './watches.ts';
 
 let machine: KvStateMachine;
 

@@ -9,8 +9,10 @@ import { MemoryStorage } from '../memory-storage.test-support.ts';
 import type { KvRequest } from '../request.ts';
 import { createMachineAt, NEAR_GENERATION_END } from '../revision.test-support.ts';
 import { KvStateMachine } from '../state-machine.ts';
-import { type WatchEvent, Watches, type WatchLimits, type WatchOptions } from './index.ts';
+import type { WatchEvent } from './event.ts';
+import type { WatchOptions } from './watch.ts';
 import { Watch } from './watch.ts';
+import { Watches, type WatchLimits } from './watches.ts';
 
 /**
  * Tiny limits, so that tests easily exceed them. `recent` bounds the recent-changes buffer, `piece` bounds one read,

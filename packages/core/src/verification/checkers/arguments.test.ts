@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { drawText } from './drawing/index.ts';
+import { drawText } from './drawing/text.ts';
 import * as checkers from './index.ts';
 
 const ENTRY_POINTS: Record<string, unknown> = { ...checkers, drawText };

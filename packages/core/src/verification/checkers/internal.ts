@@ -1,6 +1,7 @@
 /** What Polder's other packages need. These names are not public, and may change in any release. */
 
-export { type DrawnOperation, drawText, type FaultSpan, type HistoryDrawing } from './drawing/index.ts';
+export type { DrawnOperation, FaultSpan, HistoryDrawing } from './drawing/history-drawing.ts';
+export { drawText } from './drawing/text.ts';
 export { detectHistoryFormat, FORMATS, type HistoryFormat } from './formats/read-history.ts';
 export { findAlternativeModels, MODELS, normalizeFunctionNames } from './models/infer.ts';
 export { inferInitialValues } from './models/initial-value.ts';

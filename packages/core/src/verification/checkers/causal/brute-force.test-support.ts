@@ -4,7 +4,7 @@
  */
 import { subsets } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
-import type { CausalModel } from './index.ts';
+import type { CausalModel } from './model.ts';
 
 /** A partial order. Element i is a bitmask of the operations that come after operation i. */
 type Order = readonly number[];

@@ -10,7 +10,8 @@ import {
 } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { isCausal } from './brute-force.test-support.ts';
-import { type CausalModel, checkCausal } from './index.ts';
+import { checkCausal } from './check.ts';
+import type { CausalModel } from './model.ts';
 
 /** Causal consistency, causal convergence and causal memory, as defined by Bouajjani et al. (2017). */
 const MODELS: readonly CausalModel[] = ['CC', 'CCv', 'CM'];

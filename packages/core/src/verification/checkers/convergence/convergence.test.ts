@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type OperationTuple, propertyOptions, sequentialHistory, TIMEOUT_MS } from '../recorded.test-support.ts';
-import { checkConvergence, checkReplicaStates } from './index.ts';
+import { checkConvergence, checkReplicaStates } from './check.ts';
 
 describe('final reads', () => {
   test('the history has converged if the final reads agree, regardless of earlier reads', () => {

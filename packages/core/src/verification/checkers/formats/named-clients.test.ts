@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { drawHtml, drawText } from '../drawing/index.ts';
+import { drawHtml } from '../drawing/html.ts';
+import { drawText } from '../drawing/text.ts';
 import { clientOf, formatHistory, pairOperations } from '../history.ts';
 import {
   checkCausal,

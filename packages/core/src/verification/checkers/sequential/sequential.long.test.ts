@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { randomAt, scaleRandom } from '../../../base/random.ts';
-import { checkCausal } from '../causal/index.ts';
+import { checkCausal } from '../causal/check.ts';
 import {
   type OperationTuple,
   propertyOptions,
@@ -10,7 +10,7 @@ import {
   TIMEOUT_MS,
 } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
-import { checkSequential } from './index.ts';
+import { checkSequential } from './check.ts';
 
 /** A reference checker that tries every subset of the indeterminate operations, in every interleaving. */
 function isSequentiallyConsistent(history: readonly RecordedOperation[]): boolean {

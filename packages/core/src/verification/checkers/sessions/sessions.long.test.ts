@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { checkCausal } from '../causal/index.ts';
+import { checkCausal } from '../causal/check.ts';
 import {
   type OperationTuple,
   permutations,
@@ -9,7 +9,8 @@ import {
   TIMEOUT_MS,
 } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
-import { checkSessions, type SessionGuarantee, type VersionedOperation } from './index.ts';
+import { checkSessions } from './check.ts';
+import type { SessionGuarantee, VersionedOperation } from './model.ts';
 
 const GUARANTEES: readonly SessionGuarantee[] = [
   'read-your-writes',

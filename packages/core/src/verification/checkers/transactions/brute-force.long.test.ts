@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { propertyOptions, sequentialHistory, TIMEOUT_MS } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { isFullyObserved, isSerializable } from './brute-force.test-support.ts';
-import { checkTransactions } from './index.ts';
+import { checkTransactions } from './check.ts';
 
 const KEYS = ['x', 'y'];
 

@@ -2,7 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { randomAt, scaleRandom } from '../../../base/random.ts';
 import { historyCount, sequentialHistory } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
-import { checkTransactions, type TransactionModel } from './index.ts';
+import { checkTransactions } from './check.ts';
+import type { TransactionModel } from './model.ts';
 import { type Isolation, runTinyDatabase } from './tiny-database.test-support.ts';
 
 function txns(...values: unknown[][]): RecordedOperation[] {

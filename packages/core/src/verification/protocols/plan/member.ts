@@ -12,7 +12,7 @@ import {
 import { readRegisterRequest, writeRegisterRequest } from '../../../registers/request.ts';
 import type { Environment, Process, Protocol, ProtocolRun } from '../../simulation/protocol.ts';
 import { HostedProcess } from '../registers/hosted.ts';
-import { registerOutcomeAfterCrash, registers } from '../registers/index.ts';
+import { registerOutcomeAfterCrash, registers } from '../registers/protocol.ts';
 
 export interface PlanTypes {
   readonly request: RegisterRequest;

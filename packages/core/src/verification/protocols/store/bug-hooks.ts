@@ -1,14 +1,15 @@
 import type { ReplacementRules } from '../../../consensus/replacement.ts';
 import type { Outbox, Replica } from '../../../consensus/replica.ts';
 import type { StateMachine } from '../../../consensus/state-machine.ts';
-import { CHECKPOINT_RULES, type CheckpointRules, type SnapshotRules } from '../../../driver/index.ts';
+import { CHECKPOINT_RULES, type CheckpointRules } from '../../../driver/checkpoints.ts';
+import type { SnapshotRules } from '../../../driver/snapshot-install.ts';
 import type { StallRules } from '../../../driver/stall-detector.ts';
 import type { RepairRules } from '../../../driver/store-repair.ts';
 import type { Transaction } from '../../../kv/engine.ts';
 import type { IntegrityRules } from '../../../kv/integrity/rules.ts';
 import { Lessor } from '../../../kv/lease/lessor.ts';
 import type { KvRequest, KvResult } from '../../../kv/request.ts';
-import type { WatchRules } from '../../../kv/watch/index.ts';
+import type { WatchRules } from '../../../kv/watch/watches.ts';
 import type { LogRules } from '../../../log/index.ts';
 import type { Clock, DiskResult, World } from '../../../world/world.ts';
 import type { StoreOutcome } from './types.ts';

@@ -2,7 +2,7 @@
 import { type FieldSerializer, SerializableState, varint } from '../../../consensus/codecs.ts';
 import { votingSets } from '../../../consensus/configuration.ts';
 import type { Configuration } from '../../../consensus/replica.ts';
-import type { Driver } from '../../../driver/index.ts';
+import type { Driver } from '../../../driver/driver.ts';
 import { encodeKvRequest } from '../../../kv/codec.ts';
 import type { Lessor } from '../../../kv/lease/lessor.ts';
 import type { KvRequest, KvResult } from '../../../kv/request.ts';

@@ -15,14 +15,15 @@ import type { Codec, MembershipChange, Outbox, Replica, ReplicaEvent } from '../
 import { RulesUpgrade } from '../../../consensus/rules-upgrade.ts';
 import type { StateMachine } from '../../../consensus/state-machine.ts';
 import type { Timekeeper } from '../../../consensus/timekeeper.ts';
-import { type ClientPort, Driver } from '../../../driver/index.ts';
+import { Driver } from '../../../driver/driver.ts';
+import type { ClientPort } from '../../../driver/options.ts';
 import { decodeKvRequest, encodeKvRequest } from '../../../kv/codec.ts';
 import { isCorruptStore } from '../../../kv/integrity/damage.ts';
 import { INTEGRITY_RULES } from '../../../kv/integrity/rules.ts';
 import type { Lessor } from '../../../kv/lease/lessor.ts';
 import type { KvRequest, KvResult } from '../../../kv/request.ts';
 import { KvStateMachine } from '../../../kv/state-machine.ts';
-import { WATCH_RULES } from '../../../kv/watch/index.ts';
+import { WATCH_RULES } from '../../../kv/watch/watches.ts';
 import { LOG_RULES } from '../../../log/index.ts';
 import type { DiskResult } from '../../../world/world.ts';
 import { omitUndefined } from '../../simulation/optional-fields.ts';

@@ -12,8 +12,9 @@ import type { KvResult } from '../../../kv/request.ts';
 import { KvStateMachine } from '../../../kv/state-machine.ts';
 import type { Version } from '../../../kv/version.ts';
 import type { VersionedStore } from '../../../kv/versioned-store.ts';
-import type { WatchLimits, WatchRules } from '../../../kv/watch/index.ts';
-import { type Watch, type Watchable, type WatchBatch, Watches } from '../../../kv/watch/index.ts';
+import type { Watch, WatchBatch } from '../../../kv/watch/watch.ts';
+import type { WatchLimits, WatchRules } from '../../../kv/watch/watches.ts';
+import { type Watchable, Watches } from '../../../kv/watch/watches.ts';
 import {
   type ReportedChange,
   RevisionChecker,

@@ -7,7 +7,7 @@
  */
 import { checkArgument, objectWith, oneOf } from '../../../base/argument-checks.ts';
 import type { DiskOperation } from '../../../world/world.ts';
-import type { FaultKind } from '../../checkers/drawing/index.ts';
+import type { FaultKind } from '../../checkers/drawing/history-drawing.ts';
 import type { Control, ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
 import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';

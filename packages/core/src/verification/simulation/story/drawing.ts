@@ -10,7 +10,7 @@ import {
   type MemberChange,
   type MemberState,
   type SpaceTimeDrawing,
-} from '../../checkers/drawing/index.ts';
+} from '../../checkers/drawing/space-time.ts';
 import { labelFault } from '../faults/fault.ts';
 import type { SourceLine } from '../program-action.ts';
 import { formatFault, formatMessage, formatOperation, formatValue } from './format.ts';

@@ -24,7 +24,7 @@ import {
 import { generalPaxos } from '../../protocols/paxos/searches.ts';
 import { generalPbft } from '../../protocols/pbft/index.ts';
 import { generalRaft } from '../../protocols/raft/searches.ts';
-import { generalRegisters } from '../../protocols/registers/index.ts';
+import { generalRegisters } from '../../protocols/registers/searches.ts';
 
 type Message = { readonly type: 'ask' | 'have'; readonly id: number; readonly f: string; readonly value: Json };
 

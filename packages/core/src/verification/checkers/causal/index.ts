@@ -1,2 +1,0 @@
-export { type CausalOptions, checkCausal } from './check.ts';
-export type { CausalModel, CausalPattern, CausalVerdict, CausalViolation } from './model.ts';

@@ -1,6 +1,0 @@
-export {
-  checkSequential,
-  type SequentialOptions,
-  type SequentialVerdict,
-  type SequentialViolation,
-} from './check.ts';
