@@ -3,7 +3,7 @@ import { findUrlByLabel, pressButton, useServers, visibleText } from '@polder/te
 import { runWorkerUntil } from '@polder/test-support/contracts/queue-contract';
 import { type ContractContext, createTestFunction } from '@polder/test-support/contracts/world';
 import { expect } from 'vitest';
-import type { Store } from '../store/types.ts';
+import type { Job, Store } from '../store/types.ts';
 import { createMemberWorld } from '../testing/worlds.ts';
 import { queuePage } from './index.ts';
 
@@ -91,4 +91,20 @@ test('shows how long a job has been running, both in the list and on the job’s
   };
   await runWorkerUntil(context, store, captureViews, () => viewTexts.length === 2);
   expect(viewTexts).toEqual(Array(2).fill(expect.stringContaining('slow running for 3 h · attempt 1')));
+});
+
+test('shows the finished steps of a job as text, and warns before it cancels that job (Q15)', async (context) => {
+  const store = await context.open();
+  const queue = store.queue('mail');
+  await queue.add(1, { id: 'A' });
+  const handler = (job: Job<unknown>) => job.step('<b>charge', () => 'receipt 17').then(() => job.postpone('1h'));
+  await runWorkerUntil(context, store, handler, async () => (await queue.get('A'))?.state === 'delayed');
+  const send = await serve(queuePage(store, allowAll));
+  const page = await send('?queue=mail');
+  expect(visibleText(page)).toMatch(
+    /1 finished step .*b.*charge: .*receipt 17.* removed halfway, and nothing is undone/,
+  );
+  expect(JSON.stringify(page)).not.toContain('<b>charge');
+  await pressButton(send, page, 'Cancel this job');
+  expect(await queue.get('A')).toBeNull();
 });

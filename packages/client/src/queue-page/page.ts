@@ -57,7 +57,7 @@ type Action = (queue: QueueControl<unknown>, getParameter: (name: string) => str
 const BUTTON_ACTIONS: Readonly<Record<ButtonAction, Action>> = {
   retry: (queue, getParameter) => queue.retry(getParameter('id')),
   discard: (queue, getParameter) => queue.discard(getParameter('id')),
-  cancel: (queue, getParameter) => queue.cancel(getParameter('id')),
+  cancel: (queue, getParameter) => queue.cancel(getParameter('id'), { running: getParameter('begun') === 'true' }),
   'retry-all': (queue) => queue.retryAll(),
   'discard-all': (queue) => queue.discardAll(),
   // A missing `age` parameter is passed as the empty string, which `discardAll` rejects. Passing `undefined` would

@@ -1,6 +1,6 @@
 /** The views of the queue dashboard: all queues, one queue with a list of its jobs, or an error. */
 import type { QueueCounts } from '../queue/control.ts';
-import type { Queue } from '../store/types.ts';
+import type { FinishedStep, Queue } from '../store/types.ts';
 import type { CountedQueue } from './catalogue.ts';
 import { type Html, html } from './document.ts';
 
@@ -218,8 +218,13 @@ function renderWaitingJob(job: ListedJob<'waiting'>, route: Route | null): Html 
     job.attempt > 0 && `${pluralize(job.attempt, 'attempt')} so far`,
     job.priority !== undefined && `${job.priority} priority`,
   ];
-  const cancelButton = route && renderButton(route, 'cancel', 'Cancel this job', { id: job.id });
-  const buttons = cancelButton && renderConfirmation('Cancel', 'The job is removed, and never runs.', cancelButton);
+  const hasBegun = job.steps !== undefined;
+  const warning = hasBegun
+    ? 'The job has begun its steps. It is removed halfway, and nothing is undone.'
+    : 'The job is removed, and never runs.';
+  const parameters = { id: job.id, ...(hasBegun && { begun: 'true' }) };
+  const buttons =
+    route && renderConfirmation('Cancel', warning, renderButton(route, 'cancel', 'Cancel this job', parameters));
   return renderJob(job, facts, job.error !== undefined && renderJobError(job.error), buttons);
 }
 
@@ -245,7 +250,7 @@ function renderFailedJob(job: ListedJob<'failed'>, route: Route | null): Html {
 }
 
 function renderJob(
-  { id, key, value }: Pick<ListedJob<ListName>, 'id' | 'key' | 'value'>,
+  { id, key, value, steps }: Pick<ListedJob<ListName>, 'id' | 'key' | 'value' | 'steps'>,
   stateFacts: readonly (Html | string | false)[],
   stateDetails: Html | false,
   buttons: Html | null,
@@ -256,11 +261,18 @@ function renderJob(
 <div>
 <h2><bdi>${id}</bdi></h2>
 <p class="quiet small">${facts.map((fact, index) => html`${index > 0 && ' · '}${fact}`)}</p>
-${stateDetails}
+${stateDetails}${steps !== undefined && renderSteps(steps)}
 <details class="more"><summary class="line">Value <code class="once">${toPreview(JSON.stringify(value) ?? '')}</code></summary><pre>${text}</pre></details>
 </div>
 ${buttons !== null && html`<div class="buttons">${buttons}</div>`}
 </div></li>`;
+}
+
+function renderSteps(steps: readonly FinishedStep[]): Html {
+  if (steps.length === 0) return html`<p class="more">Its first step has begun.</p>`;
+  const lines = steps.map(({ name, value }) => (value === undefined ? name : `${name}: ${JSON.stringify(value)}`));
+  const names = toPreview(steps.map(({ name }) => name).join(', '));
+  return html`<details class="more"><summary class="line">${pluralize(steps.length, 'finished step')} <code class="once">${names}</code></summary><pre>${truncate(lines.join('\n'), MAX_SHOWN_CHARS)}</pre></details>`;
 }
 
 function renderJobError(error: string, details?: string): Html {

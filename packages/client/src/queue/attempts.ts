@@ -20,12 +20,14 @@ import { LinkedController } from '../support/linked-controller.ts';
 import { makePrintable } from '../support/printing.ts';
 import { inJobSpan, recordJobEnd } from '../telemetry/jobs.ts';
 import { cancellationKey, markerKey, progressKey, replacementNoticeKey } from './claims.ts';
-import { type JobEntry, jobExists, parsePayload, waitingSinceMs, withSortKey } from './entries.ts';
+import { hasBegunSteps, type JobEntry, jobExists, parsePayload, waitingSinceMs, withSortKey } from './entries.ts';
 import type { FailedJob } from './failed-jobs.ts';
 import { assertInvariant } from './invariant.ts';
 import type { QueueKeys } from './keys.ts';
 import type { ClaimedJob, Outcome } from './rounds.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
+import { StepLog } from './step-log.ts';
+import { Steps } from './steps.ts';
 
 const DEFAULT_BACKOFF: BackoffPolicy = { initialMs: 1_000, maxMs: 3_600_000, jitter: [0.75, 1.25] };
 const DEFAULT_ATTEMPTS = 5;
@@ -37,6 +39,9 @@ interface RunningAttempt {
   readonly controller: LinkedController;
   readonly trackedSignal: TrackedSignal;
   postponedMs: number | null;
+  /** Null until the handler uses a step. */
+  steps: Steps | null;
+  hasHandlerEnded: boolean;
 }
 
 export class AttemptRunner<T> {
@@ -87,11 +92,13 @@ export class AttemptRunner<T> {
   }
 
   /** Runs one attempt. Never rejects (Q10 in SPEC.md). The outcome has no effect if the registration is lost. */
-  async run(job: ClaimedJob): Promise<Outcome> {
+  async run(claimedJob: ClaimedJob): Promise<Outcome> {
+    let job = claimedJob;
     const { attempt = 0 } = job.entry;
     const { claimList, position } = job;
+    const { id, trace } = job.payload;
     const isReplaced = claimList.registration.registryHasKey(replacementNoticeKey(this.#keys, claimList.key, position));
-    if (isReplaced || this.#isCancelled(job)) return REMOVE;
+    if ((isReplaced && !hasBegunSteps(trace)) || this.#isCancelled(job)) return REMOVE;
     const startedAt = new Moment(this.#context.clock);
     if (attempt >= this.#maxAttempts) {
       const error = describeExhaustion(job);
@@ -101,25 +108,36 @@ export class AttemptRunner<T> {
     const { heldKey } = job.claimList.registration;
     const controller = new LinkedController(heldKey.signal);
     const trackedSignal = new TrackedSignal(checkedSignal(controller, () => void heldKey.signal.aborted));
-    const running: RunningAttempt = { job, controller, trackedSignal, postponedMs: null };
+    const running: RunningAttempt = {
+      job,
+      controller,
+      trackedSignal,
+      postponedMs: null,
+      steps: null,
+      hasHandlerEnded: false,
+    };
     this.#runningAttempts.add(running);
     findObserver()?.report(`works on "${this.#keys.name}": job ${job.payload.id} starts attempt ${attempt + 1}`, {
       attemptOf: `${this.#keys.name}/${job.payload.id}`,
     });
     try {
-      await inJobSpan(this.#keys.name, job.payload, () => this.#withTimeout(this.#callHandler(running), controller));
+      const span = { id, trace: hasBegunSteps(trace) ? trace.parent : trace };
+      await inJobSpan(this.#keys.name, span, () => this.#withTimeout(this.#runHandlerAndSteps(running), controller));
+      if (running.steps !== null) job = await running.steps.log.settle();
       const isInterrupted =
         heldKey.isLost || trackedSignal.mayHaveInterrupted || running.postponedMs !== null || this.#isCancelled(job);
       this.#reportAttemptEnd(job, startedAt, isInterrupted ? 'interrupted' : 'done');
       return isInterrupted ? this.#release(job, running.postponedMs) : REMOVE;
     } catch (error) {
+      if (running.steps !== null) job = await running.steps.log.settle();
+      const text = running.steps?.explain(error) ?? errorText(error);
       // A lost registration, a closing store or a cancellation does not count as a failure of the job.
       if (heldKey.isLost || this.#context.closeSignal.aborted || this.#isCancelled(job)) {
         this.#reportAttemptEnd(job, startedAt, 'interrupted', error);
         return this.#release(job, null);
       }
-      const outcome = this.#handleFailure(job, attempt + 1, error);
-      this.#reportAttemptEnd(job, startedAt, outcome.type === 'deadLetter' ? 'failed' : 'again', error);
+      const outcome = this.#handleFailure(job, attempt + 1, error, text);
+      this.#reportAttemptEnd(job, startedAt, outcome.type === 'deadLetter' ? 'failed' : 'again', error, text);
       return outcome;
     } finally {
       this.#runningAttempts.delete(running);
@@ -131,6 +149,13 @@ export class AttemptRunner<T> {
     return claimList.registration.registryHasKey(cancellationKey(this.#keys, claimList.key, position));
   }
 
+  async #runHandlerAndSteps(running: RunningAttempt): Promise<void> {
+    const [result] = await Promise.allSettled([this.#callHandler(running)]);
+    running.hasHandlerEnded = true;
+    if (running.steps !== null) await running.steps.finish(result);
+    else if (result.status === 'rejected') throw result.reason;
+  }
+
   async #callHandler(running: RunningAttempt): Promise<unknown> {
     const { claimList, position, entry, payload } = running.job;
     const keys = this.#keys;
@@ -140,6 +165,12 @@ export class AttemptRunner<T> {
         key(markerKey(claimList.key, position)).isAbsent(),
         jobExists(keys, entry),
       );
+    const getSteps = (): Steps =>
+      (running.steps ??= new Steps(
+        new StepLog(this.#context, running.job, ownershipCondition()),
+        running,
+        running.trackedSignal.access(),
+      ));
     const handle: Job<T> = {
       id: payload.id,
       value: payload.value as T,
@@ -157,6 +188,8 @@ export class AttemptRunner<T> {
       postpone: (duration) => {
         running.postponedMs = toMilliseconds(duration, 'The argument of postpone');
       },
+      step: (name, run) => getSteps().step(name, run) as Promise<never>,
+      transact: (name, run) => getSteps().transact(name, run) as Promise<never>,
       report: async (progress) => {
         const write = put(progressKey(claimList.key, position), toJson(progress, true));
         const { signal } = claimList.registration.heldKey;
@@ -202,10 +235,9 @@ export class AttemptRunner<T> {
     };
   }
 
-  #handleFailure(job: ClaimedJob, attempt: number, error: unknown): Outcome {
+  #handleFailure(job: ClaimedJob, attempt: number, error: unknown, text: string): Outcome {
     assertInvariant(attempt <= this.#maxAttempts, 'Q3: a job starts no more often than it may');
     const waitMs = attempt < this.#maxAttempts ? this.#retryDelayMs(error, attempt) : null;
-    const text = errorText(error);
     if (waitMs === null) return this.#deadLetter(job, { attempts: attempt, error: text, details: errorDetails(error) });
     const nextEntry = { ...withSortKey(job.entry, this.#sortKeys.create(waitMs)), attempt };
     return {
@@ -240,12 +272,12 @@ export class AttemptRunner<T> {
     failure: Pick<FailedJob, 'attempts' | 'error' | 'details'>,
   ): Outcome {
     // Parse the payload again, because the handler may have mutated the value, possibly making it unserializable.
-    const { key, atOnce, priority, trace, value } = parsePayload(entry.job, storedPayload);
+    const { key, atOnce, priority, value } = parsePayload(entry.job, storedPayload);
     const record: FailedJob = {
       key,
       atOnce,
       priority,
-      trace,
+      trace: payload.trace,
       value,
       ...failure,
       failedMs: this.#context.clock.wallMs(),
@@ -272,13 +304,14 @@ export class AttemptRunner<T> {
     startedAt: Moment,
     outcome: AttemptResult<T>['outcome'],
     error?: unknown,
+    text?: string,
   ): void {
     const tookMs = startedAt.elapsedMs();
     const waitedMs = Math.max(0, this.#context.clock.wallMs() - tookMs - waitingSinceMs(entry));
     const attempt = Math.min((entry.attempt ?? 0) + 1, this.#maxAttempts);
     const attemptResult = { id: payload.id, value: payload.value as T, attempt, outcome, error, tookMs, waitedMs };
     findObserver()?.report(
-      `ends attempt ${attempt} of job ${payload.id} as "${outcome}"${error === undefined ? '' : `: ${errorText(error)}`}`,
+      `ends attempt ${attempt} of job ${payload.id} as "${outcome}"${error === undefined ? '' : `: ${text ?? errorText(error)}`}`,
     );
     try {
       recordJobEnd(this.#keys.name, attemptResult);

@@ -1,6 +1,7 @@
 /** Implements the `replace` option of a queue's `add`. Each such call needs several requests. */
 import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
 import { createCallScope } from './call-scope.ts';
+import { hasBegunSteps } from './entries.ts';
 import { JobLookup, MAX_REMOVALS_PER_TXN, mergeRemovals } from './lookup.ts';
 import type { AddRequest, Producer } from './producer.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
@@ -20,7 +21,10 @@ export async function replaceJob(
     // Every `add` with this id writes its dedup key, and the commit requires that key to be unchanged. So two
     // concurrent calls cannot both conclude that no job is waiting.
     const { entry } = await retryUntilAnswered(context, signal, () => context.store.get(idKey, { signal }));
-    const { waiting, running } = await retryUntilAnswered(context, signal, () => lookup.find(job.id, true));
+    const found = await retryUntilAnswered(context, signal, () => lookup.find(job.id, true));
+    // A job that has begun a step runs to its end (Q15 in SPEC.md).
+    const waiting = found.waiting.filter(({ view }) => !hasBegunSteps(view.trace));
+    const running = found.running.filter(({ view }) => !hasBegunSteps(view.trace));
     const jobs = [
       ...waiting,
       ...running.flatMap(({ supersession }) => (supersession === null ? [] : { removal: supersession })),

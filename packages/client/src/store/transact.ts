@@ -31,7 +31,7 @@ const BACKOFF: BackoffPolicy = { initialMs: 5, maxMs: 500 };
 
 export async function transact<T>(
   { store, clock }: { readonly store: BasicStore; readonly clock: Clock },
-  markers: Pick<CommitMarkers, 'commit'>,
+  markers: Pick<CommitMarkers, 'commit'> | null,
   work: (t: Transaction) => Promise<T>,
   options: Parameters<Store['transact']>[1] = {},
 ): Promise<T> {

@@ -123,3 +123,33 @@ test('each `add` or `addAll` has one producer span, which records errors and is 
   });
   expect(Object.fromEntries(producersByJob)).toEqual({ [id]: [id, undefined], A: [undefined, 2], B: [undefined, 2] });
 });
+
+test('a step that runs has a span below its attempt’s, which stays linked to the producer', async () => {
+  await using member = await startMember();
+  await using store = inProcess(member);
+  const exporter = new InMemorySpanExporter();
+  trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }));
+  contexts.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
+  await store.queue('mail').add('x');
+  const stopController = new AbortController();
+  await store.queue('mail').work(
+    async (job) => {
+      await job.step('charge', () => 1);
+      await job.step('ship', () => (job.attempt === 1 ? Promise.reject(new RangeError('no')) : stopController.abort()));
+    },
+    { signal: stopController.signal, retry: () => 0 },
+  );
+  const spans = exporter.getFinishedSpans();
+  const attempts = spans.filter(({ name }) => name === 'process mail');
+  const findAttempt = (id?: string) => attempts.findIndex((attempt) => attempt.spanContext().spanId === id);
+  expect(
+    spans
+      .filter(({ name }) => name.startsWith('step '))
+      .map(({ name, parentSpanContext, status }) => [name, findAttempt(parentSpanContext?.spanId), status.code]),
+  ).toEqual([
+    ['step charge', 0, SpanStatusCode.UNSET],
+    ['step ship', 0, SpanStatusCode.ERROR],
+    ['step ship', 1, SpanStatusCode.UNSET],
+  ]);
+  expect(attempts.map(({ links }) => links.length)).toEqual([1, 1]);
+});

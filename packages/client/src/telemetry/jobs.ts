@@ -67,6 +67,17 @@ export async function inJobSpan(
   return runAndEndSpan(span, run, errorTypeName);
 }
 
+/** Runs a step in a child of its attempt's span. A step that is only replayed has no span. */
+export function inStepSpan(name: string, run: () => Promise<void>): Promise<void> {
+  const tracer = openTelemetry().trace?.getTracer('@polder/client');
+  if (tracer === undefined) return run();
+  return runAndEndSpan(
+    tracer.startSpan(`step ${name}`, { attributes: { 'polder.job.step': name } }),
+    run,
+    errorTypeName,
+  );
+}
+
 /** Makes `span` the active span during `run`, and ends it with the outcome. */
 async function runAndEndSpan<T>(
   span: Span,

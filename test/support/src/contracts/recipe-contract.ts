@@ -8,6 +8,7 @@ import { lockContract } from './lock-contract.ts';
 import { managementContract } from './management-contract.ts';
 import { queueContract } from './queue-contract.ts';
 import { serviceRegistryContract } from './service-registry-contract.ts';
+import { stepsContract } from './steps-contract.ts';
 import { transactContract } from './transact-contract.ts';
 import { valueContract } from './value-contract.ts';
 import type { StartFixture } from './world.ts';
@@ -22,6 +23,7 @@ export function recipeContract(name: string, start: StartFixture): void {
     describe.concurrent('coordination between processes', () => fleetContract(start));
     describe.concurrent('a queue', () => queueContract(start));
     describe.concurrent('a job', () => jobContract(start));
+    describe.concurrent('the steps of a job', () => stepsContract(start));
     describe.concurrent('managing jobs', () => managementContract(start));
     describe.concurrent('a transaction', () => transactContract(start));
   });

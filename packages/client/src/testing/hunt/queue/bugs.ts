@@ -139,6 +139,51 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     ),
   },
   {
+    id: 'queue-step-result-is-not-stored',
+    invariant: 'Q14',
+    description: 'a step resolves although its result was not stored, so the next attempt runs it again',
+    source: SPEC,
+    injection: rewriteWrites(({ type, key, value }) =>
+      type === 'put' && key.startsWith(KEYS.payloads)
+        ? [put(key, value.replace('"name":"charge"', '"name":""'))]
+        : undefined,
+    ),
+  },
+  {
+    id: 'queue-retry-forgets-the-steps',
+    invariant: 'Q14',
+    description: 'a dead letter lacks the steps of its job, so `retry` charges again with a new idempotency key',
+    source: SPEC,
+    injection: rewriteWrites(({ type, key, value }) =>
+      type === 'put' && key.startsWith(KEYS.failed) ? [put(key, value.replace('"trace":', '"lost":'))] : undefined,
+    ),
+  },
+  {
+    id: 'queue-caught-step-goes-on',
+    invariant: 'Q14',
+    description: 'a handler that catches the error of a step can start another, and so ships and refunds',
+    source: SPEC,
+    injection: replaceQueueMethods((queue) => ({
+      work: (handler, options) =>
+        queue.work((job) => {
+          const { signal } = job;
+          const step: typeof job.step = async (name, run) =>
+            name === 'refund' ? (run({ idempotencyKey: '', signal }) as never) : job.step(name, run);
+          return handler(overlay(job, { step }));
+        }, options),
+    })),
+  },
+  {
+    id: 'queue-cancel-drops-a-begun-job',
+    invariant: 'Q15',
+    description: 'a plain `cancel` removes a job that waits for its retry, although its card is charged',
+    source: SPEC,
+    injection: replaceQueueMethods((queue) => ({
+      cancel: async (id, options) =>
+        queue.cancel(id, { running: options?.running === true || (await queue.get(id))?.state === 'delayed' }),
+    })),
+  },
+  {
     id: 'queue-errors-are-not-deleted',
     invariant: 'Q12',
     description: 'the last error of a job stays in the store after the job has finished',

@@ -104,6 +104,9 @@ export class ModelJob {
   mayBeReordered = false;
   /** Whether `retry` may have reset the job's attempts. */
   mayHaveResetAttempts = false;
+  /** Whether the job's handler uses steps, and whether the function of one has started. */
+  usesSteps = false;
+  hasBegunSteps = false;
   /** Whether a transaction with `job.done` has committed. */
   isCommitted = false;
   /**
@@ -192,6 +195,7 @@ export class Model {
   /** Must be called right before the job is added. */
   createJob(plan: JobPlan, producer: ClientProcess): ModelJob {
     const job = new ModelJob(this.jobs.length, plan, producer, this.createStamp(producer));
+    job.usesSteps = this.#simulation.shouldUse('steps', 0.6);
     job.isBlockedByPause = this.paused === 'yes';
     this.jobs.push(job);
     this.#jobsByGroup.set(plan.group, [...this.jobsInGroup(plan.group), job]);

@@ -92,7 +92,16 @@ export class Operator {
   }
 
   async #cancel(target: Target): Promise<void> {
-    await this.#remove(target, 'cancel', ['waiting'], () => target.process.queue.cancel(target.id));
+    const { job, process, id } = target;
+    const { hasBegunSteps } = job;
+    // A job has begun its step a moment before the step's function starts.
+    const state = job.usesSteps && job.attempts.length > 0 ? null : target.state;
+    await this.#remove({ ...target, state }, 'cancel', ['waiting'], async () => {
+      const isRemoved = await process.queue.cancel(id);
+      if (isRemoved && hasBegunSteps)
+        this.#simulation.reportViolation('Q15', `A plain cancel removes the begun ${job.name}.`, job);
+      return isRemoved;
+    });
   }
 
   async #cancelRunning(target: Target): Promise<void> {

@@ -157,7 +157,7 @@ export class Producer {
     if (candidates.length === 0) return;
     const { id, plan } = simulation.random.pick(candidates);
     const earlierJobs = jobs.filter((job) => job.id === id && job.stored !== 'no');
-    const targets = earlierJobs.filter(({ removed }) => removed === 'no');
+    const targets = earlierJobs.filter(({ removed, hasBegunSteps }) => removed === 'no' && !hasBegunSteps);
     const basePlan = simulation.random.chance(0.8) ? plan : this.#createPlan();
     const job = this.#model.createJob(
       { ...basePlan, id, afterMs: simulation.random.pick([0, 500, 3_000]) },
@@ -175,7 +175,7 @@ export class Producer {
       simulation.log(`the replacement by ${job.name} resolves with isNew ${isNew}`);
       const isUnambiguous = earlierJobs.every((each) => each.removed === 'yes' || each === targets[0]);
       for (const target of targets) target.removed = !isNew && isUnambiguous ? 'yes' : 'maybe';
-      for (const earlier of earlierJobs) earlier.replacedMs ??= simulation.nowMs;
+      for (const earlier of earlierJobs) if (!earlier.usesSteps) earlier.replacedMs ??= simulation.nowMs;
       replacingIds.delete(id);
     });
   }

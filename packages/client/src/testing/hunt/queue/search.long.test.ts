@@ -65,4 +65,6 @@ describe('randomized simulation catches each injected bug', { timeout: TIMEOUT_M
   describe('a job or a callback terminates its worker (Q10)', () => testBugsViolating('Q10'));
   describe('jobs are miscounted (Q11)', () => testBugsViolating('Q11'));
   describe('keys are left behind (Q12)', () => testBugsViolating('Q12'));
+  describe('a finished step runs again, or a failed one is passed over (Q14)', () => testBugsViolating('Q14'));
+  describe('a job is dropped halfway through its steps (Q15)', () => testBugsViolating('Q15'));
 });

@@ -35,6 +35,7 @@ const FEATURES = [
   'closes',
   'kills',
   'failingBulkAdds',
+  'steps',
 ] as const;
 const RARE_FEATURES = [
   'crashingJobs',

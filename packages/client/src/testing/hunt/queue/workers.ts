@@ -10,6 +10,7 @@ import { Producer } from './producer.ts';
 import type { SafetyChecker } from './safety.ts';
 import { workOnSecondQueue } from './second-queue.ts';
 import type { Simulation } from './simulation.ts';
+import { StepRunner } from './steps.ts';
 
 const COMMITS_PREFIX = 'commits/';
 const MAX_SLOW_JOB_MS = 8_000;
@@ -53,6 +54,7 @@ export class WorkerPool {
   readonly #simulation: Simulation;
   readonly #model: Model;
   readonly #safety: SafetyChecker;
+  readonly #steps: StepRunner;
   readonly #stopHandles = new Map<ModelWorker, StopHandle>();
   /** Whether each job is a poison job, which kills any worker that runs it. Decided at the job's first attempt. */
   readonly #isPoisonByJob = new Map<ModelJob, boolean>();
@@ -61,6 +63,7 @@ export class WorkerPool {
     this.#simulation = simulation;
     this.#model = model;
     this.#safety = safety;
+    this.#steps = new StepRunner(simulation);
     simulation.runInBackground(this.#observeCommits());
   }
 
@@ -224,6 +227,7 @@ export class WorkerPool {
       await attempt.worker.process.host.block(BLOCK_MS);
     }
     if (simulation.shouldUse('progress', 0.2)) simulation.runInBackground(handle.report({ ms }));
+    if (job.usesSteps) await this.#steps.run(attempt);
     if (simulation.shouldUse('signals', 0.7)) {
       attempt.hasUsedSignal = true;
       if (ms > 0) await clock.sleep(ms, handle.signal);
