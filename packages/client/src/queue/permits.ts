@@ -3,19 +3,13 @@
  * job waits for a permit.
  */
 
-import { PermitReserver, type Reservation } from '../recipes/permit-reserver.ts';
+import { PermitReserver, type Reservation, SLICES_PER_WINDOW } from '../recipes/permit-reserver.ts';
 import { revokeInBackground } from '../recipes/shared/leases.ts';
 import { del, put } from '../store/operations.ts';
 import type { WorkerScope } from './maintenance-task.ts';
 
 /** How long a permit stays usable after it was requested, at least. A claim takes several round trips. */
 const MIN_VALIDITY_MS = 5_000;
-
-/**
- * Number of time slices per rate limit period. A worker records all permits of one slice under one key, so that a high
- * limit does not need one key per permit.
- */
-const SLICES_PER_PERIOD = 20;
 
 /** The used permits that are recorded under one key. They count against the limit for one period after the last use. */
 interface Slice {
@@ -44,13 +38,11 @@ export class JobPermits {
   constructor(scope: WorkerScope, { limit, perMs }: QueueRate, onFailed: (error: unknown) => void) {
     this.#scope = scope;
     this.#periodMs = perMs;
-    this.#reserver = new PermitReserver(
-      scope.context,
-      `${scope.keys.root}permits/${perMs}`,
+    this.#reserver = new PermitReserver(scope.context, `${scope.keys.root}permits/${perMs}`, {
       limit,
       perMs,
-      MIN_VALIDITY_MS + perMs / SLICES_PER_PERIOD,
-    );
+      minValidityMs: MIN_VALIDITY_MS + perMs / SLICES_PER_WINDOW,
+    });
     this.#onFailed = onFailed;
   }
 
@@ -85,7 +77,7 @@ export class JobPermits {
   async #persistSlice(newSlice: Slice): Promise<void> {
     const { context } = this.#scope;
     const isSliceOpen =
-      this.#slice !== null && this.#slice.reservation.requestedAt.elapsedMs() < this.#periodMs / SLICES_PER_PERIOD;
+      this.#slice !== null && this.#slice.reservation.requestedAt.elapsedMs() < this.#periodMs / SLICES_PER_WINDOW;
     const slice = isSliceOpen ? (this.#slice as Slice) : newSlice;
     this.#slice = slice;
     if (slice === newSlice) void this.#expire(newSlice);

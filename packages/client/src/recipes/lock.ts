@@ -2,13 +2,11 @@ import type { LockHandle, Store } from '../store/types.ts';
 import { withDeadline } from '../support/deadline.ts';
 import { toMilliseconds, toTtlMs } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
+import { TRY_ONCE_TIMEOUT_MS } from '../support/timing.ts';
 import { checkName } from './shared/arguments.ts';
 import { type RecipeContext } from './shared/context.ts';
 import { DEFAULT_TTL_MS } from './shared/leases.ts';
 import { acquire, acquireTimeoutError } from './shared/waiter.ts';
-
-/** Timeout for the requests of a try-lock, which has `timeout: 0`. */
-const TRY_LOCK_TIMEOUT_MS = 5_000;
 
 /** Implements `Store.lock`. */
 export async function lock(
@@ -24,8 +22,8 @@ export async function lock(
   const isTryOnly = timeoutMs === 0;
   const limits = {
     signal,
-    timeoutMs: isTryOnly ? TRY_LOCK_TIMEOUT_MS : timeoutMs,
-    createTimeoutError: () => acquireTimeoutError(name, timeoutMs || TRY_LOCK_TIMEOUT_MS),
+    timeoutMs: isTryOnly ? TRY_ONCE_TIMEOUT_MS : timeoutMs,
+    createTimeoutError: () => acquireTimeoutError(name, timeoutMs || TRY_ONCE_TIMEOUT_MS),
   };
   return withDeadline(context, limits, (signal) =>
     acquire(context, name, { description: `the lock "${name}"`, ttlMs, value: '', signal, isTryOnly, holders }),

@@ -20,17 +20,30 @@ type PermitEnds = Map<string, number>;
 /** Kept per store and key prefix, because a program may create a new `RateLimit` for each call. */
 const endsByStore = new WeakMap<BasicStore, Map<string, PermitEnds>>();
 
-/** Must be called with the lifetimes of all permits that a read of `prefix` has returned, by key. */
-export function observePermits(context: RecipeContext, prefix: string, lifetimesMs: ReadonlyMap<string, number>): void {
+/**
+ * Must be called with the lifetimes of all permits that a read of `prefix` has returned, by key. Returns when the first
+ * of them ends, by the monotonic clock.
+ */
+export function observePermits(
+  context: RecipeContext,
+  prefix: string,
+  lifetimesMs: ReadonlyMap<string, number>,
+): number {
   const endsByPrefix = endsByStore.get(context.store) ?? new Map<string, PermitEnds>();
   endsByStore.set(context.store, endsByPrefix);
   const ends: PermitEnds = endsByPrefix.get(prefix) ?? new Map();
   const nowMs = context.clock.monotonicMs();
   for (const key of ends.keys()) if (!lifetimesMs.has(key)) ends.delete(key);
   for (const [key, lifetimeMs] of lifetimesMs) if (!ends.has(key)) ends.set(key, nowMs + lifetimeMs);
-  if (endsByPrefix.has(prefix) || ends.size === 0) return;
-  endsByPrefix.set(prefix, ends);
-  void reapUntilEmpty(context, prefix, ends, () => endsByPrefix.delete(prefix));
+  if (!endsByPrefix.has(prefix) && ends.size > 0) {
+    endsByPrefix.set(prefix, ends);
+    void reapUntilEmpty(context, prefix, ends, () => endsByPrefix.delete(prefix));
+  }
+  return findFirstEndMs(ends);
+}
+
+function findFirstEndMs(ends: PermitEnds): number {
+  return [...ends.values()].reduce((min, endMs) => Math.min(min, endMs), Infinity);
 }
 
 async function reapUntilEmpty(
@@ -43,8 +56,7 @@ async function reapUntilEmpty(
   const controller = new LinkedController(context.closeSignal);
   const { signal } = controller;
   while (ends.size > 0 && !signal.aborted) {
-    const firstEndMs = [...ends.values()].reduce((min, endMs) => Math.min(min, endMs));
-    await clock.sleep(Math.max(0, firstEndMs - clock.monotonicMs()) + CHECK_DELAY_MS, signal, true);
+    await clock.sleep(Math.max(0, findFirstEndMs(ends) - clock.monotonicMs()) + CHECK_DELAY_MS, signal, true);
     try {
       if (!signal.aborted) await deleteEnded(context, prefix, ends, signal);
     } catch (error) {

@@ -110,3 +110,60 @@ test('jobs that block the event loop do not shorten the window of those that wer
   const spansMs = startTimesMs.slice(3).map((ms, index) => ms - Number(startTimesMs[index]));
   expect(Math.min(...spansMs)).toBeGreaterThanOrEqual(MINUTE);
 });
+
+test('a single try gets a free permit, and otherwise says when one will be free', async () => {
+  const { store, clock } = startVirtualStore();
+  const tryOnce = () => store.rateLimit('a', { limit: 2, per: '1m' }).take({ timeout: 0 });
+  await tryOnce();
+  await clock.sleep(20 * SECOND);
+  await tryOnce();
+  const error = await tryOnce().catch((thrown) => thrown);
+  expect(error).toMatchObject({ code: 'Timeout', outcome: 'notApplied', isContended: true });
+  expect(clock.monotonicMs()).toBeLessThan(21 * SECOND);
+  expect(error.retryAfterMs).toBeLessThan(43 * SECOND);
+  await clock.sleep(error.retryAfterMs);
+  await expect(tryOnce()).resolves.toBeUndefined();
+});
+
+test('a single try does not wait behind a caller that waits', async () => {
+  const { store, clock } = startVirtualStore();
+  const limit = store.rateLimit('a', HOURLY);
+  await limit.take();
+  const waiting = limit.take();
+  await clock.sleep(SECOND);
+  const triedAtMs = clock.monotonicMs();
+  await expect(limit.take({ timeout: 0 })).rejects.toMatchObject({ isContended: true });
+  expect(clock.monotonicMs()).toBe(triedAtMs);
+  await waiting;
+});
+
+test('callers that each name the limit share one write', async () => {
+  const { store } = startVirtualStore();
+  await Promise.all(Array.from({ length: 60 }, () => store.rateLimit('a', { limit: 100, per: '1m' }).take()));
+  expect((await store.range({ prefix: 'rates/a/' })).entries).toMatchObject([{ text: '60' }]);
+});
+
+test('processes that take permits one by one keep a high limit with few keys', async () => {
+  const { store, connect, clock } = startVirtualStore();
+  const limit = 200;
+  const useTimesMs: number[] = [];
+  const takeOneByOne = async (own: typeof store, pauseMs: number): Promise<void> => {
+    while (clock.monotonicMs() < 3 * HOUR) {
+      await own
+        .rateLimit('a', { limit, per: '1h' })
+        .take({ timeout: 0 })
+        .then(
+          () => useTimesMs.push(clock.monotonicMs()),
+          (error) => expect(error.isContended).toBe(true),
+        );
+      await clock.sleep(pauseMs);
+    }
+  };
+  const done = Promise.all([takeOneByOne(store, 10 * SECOND), takeOneByOne(connect().store, 20 * SECOND)]);
+  await clock.sleep(HOUR);
+  expect((await store.range({ prefix: 'rates/a/' })).entries.length).toBeLessThan(limit / 3);
+  await done;
+  expect(useTimesMs).toHaveLength(3 * limit);
+  const spansMs = useTimesMs.slice(limit).map((ms, index) => ms - Number(useTimesMs[index]));
+  expect(Math.min(...spansMs)).toBeGreaterThanOrEqual(HOUR);
+});

@@ -54,6 +54,8 @@ export class ClientError extends Error {
    * failure of the store.
    */
   declare readonly isContended?: true;
+  /** Set if all permits of a rate limit were in use: the time after which one of them will have ended. */
+  declare readonly retryAfterMs?: number;
 
   constructor(code: ErrorCode, outcome: Outcome, message: string, details: ErrorDetails = {}) {
     const { cause, from, endpoints, isContended } = details;
