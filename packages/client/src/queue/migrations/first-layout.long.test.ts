@@ -1,7 +1,9 @@
+import { inspect } from 'node:util';
 import { readExpected } from '@polder/test-support/release-archives';
 import { afterEach, expect, test } from 'vitest';
 import { withRecipes } from '../../connect/with-recipes.ts';
 import { bytes, put } from '../../store/operations.ts';
+import { ClientError } from '../../support/error.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
@@ -93,4 +95,24 @@ test('jobs that one transaction added stay apart, and the keys of a queue below 
   expect((await store.queue('a').waiting()).map(({ id }) => id)).toEqual(['1', '2']);
   expect((await store.queue('a/jobs').waiting()).map(({ id }) => id)).toEqual(['4']);
   expect((await store.queue('a/jobs').failed()).map(({ id }) => id)).toEqual(['3']);
+});
+
+test('an old job that is too large to convert is named, with the keys to delete', async () => {
+  const store = connect(startServer());
+  const error = new ClientError('TooLarge', 'notApplied', 'The request is too large.');
+  await store.put('queues/big/jobs/a/value', '1');
+  const { txn } = store;
+  const basic = {
+    ...store,
+    txn: (...input: Parameters<typeof txn>) =>
+      inspect(input[1], { depth: 9 }).includes("'put'") ? Promise.reject(error) : txn(...input),
+  };
+  await expect(
+    withRecipes(basic as typeof store, clock)
+      .queue('big')
+      .status(),
+  ).rejects.toMatchObject({
+    code: 'TooLarge',
+    message: expect.stringMatching(/^The job a .* delete the keys under queues\/big\/jobs\/a\//),
+  });
 });

@@ -5,6 +5,7 @@
 
 import { get, key, type Operation, put } from '../../store/operations.ts';
 import type { RangeResult } from '../../store/types.ts';
+import { ClientError, type ErrorCode } from '../../support/error.ts';
 import { BatchScale } from '../batch-scale.ts';
 import type { CallScope } from '../call-scope.ts';
 import { createJob, encodeName, type JobEntry, parseEntry, putEntry, putWaiting } from '../entries.ts';
@@ -60,13 +61,29 @@ export async function migrateOldJobs(scope: CallScope): Promise<boolean> {
         while (jobs.length > 0) {
           const batch = takeBatch(jobs, ({ bytes }) => Math.max(bytes, MIN_JOB_BYTES), scale.apply(MAX_BATCH_BYTES));
           const commit = store.txn([], packOperations(buildMoves(scope, batch)));
-          if ((await (batch.length > 1 ? scale.attempt(commit) : commit)) === null) jobs.unshift(...batch);
+          const attempt = batch.length > 1 ? scale.attempt(commit) : commit;
+          const result = await attempt.catch((error: unknown) => Promise.reject(explain(error, batch[0] as FoundJob)));
+          if (result === null) jobs.unshift(...batch);
           turns.progressMs = clock.monotonicMs();
         }
       }
     }
     return count > 0;
   });
+}
+
+/** Says that it was the conversion which failed, because the caller may only have read the queue. */
+function explain(error: unknown, { job, prefix }: FoundJob): unknown {
+  if (!(error instanceof ClientError)) return error;
+  const remedies: Partial<Record<ErrorCode, string>> = {
+    TooLarge: `Raise the members' limit for requests, or delete the keys under ${prefix}.`,
+    NoSpace: 'That writes each job once more. Compact the store, or raise its quota.',
+    PermissionDenied: 'Let a user who may write the queue call it once.',
+  };
+  const remedy = remedies[error.code];
+  if (remedy === undefined) return error;
+  const message = `The job ${job.id} must be converted from an earlier release's layout. ${remedy} ${error.message}`;
+  return new ClientError(error.code, error.outcome, message, { cause: error });
 }
 
 function buildMoves({ keys, sortKeys }: CallScope, batch: readonly FoundJob[]): Operation[] {

@@ -11,29 +11,37 @@ const { entries, capturedAtMs } = readExpected<{ entries: [string, string][]; ca
   'half-converted-queue',
 );
 
-test.each(['ann', 'bob'])('the half-converted group %s uses its free slot, and no more (Q6, Q8, Q12)', async (name) => {
-  const clock = new VirtualClock();
-  onTestFinished(() => clock.stop());
-  const member = new VirtualServer(clock).connect();
-  member.skewMs = capturedAtMs - clock.wallMs();
-  const store = withRecipes(embeddedStore(member, { clock: member.clock }), member.clock);
-  for (const [key, value] of entries) await store.put(key, value);
-  const queue = store.queue('mail');
-  const events: string[] = [];
-  const stopController = new AbortController();
-  const handler = async ({ id }: { id: string }) => {
-    if (id.startsWith(name)) events.push(`+${id.at(-1)}`);
-    await clock.sleep(1_000);
-    if (id.startsWith(name)) events.push(`-${id.at(-1)}`);
-  };
-  expect(await queue.cancel(`${name} 2`)).toBe(true);
-  const worker = queue.work(handler, { concurrency: 8, signal: stopController.signal });
-  await clock.sleep(5_000);
-  expect(events).toEqual(['+3', '-3', '+4', '-4']);
-  await clock.sleep(3_600_000);
-  expect(events.slice(4)).toEqual(['+1', '-1']);
-  stopController.abort();
-  await worker;
-  const left = (await store.range({ prefix: 'queues/' })).entries.map(({ key }) => key);
-  expect(left.filter((key) => !key.includes('/ids/'))).toEqual([]);
-});
+test.each([
+  ['ann', 'other'],
+  ['bob', 'mail/low/1'],
+  ['bob', 'mail/taken'],
+])(
+  'the half-converted group %s uses its free slot and no more, beside the queue %s (Q6, Q8, Q12)',
+  async (name, other) => {
+    const clock = new VirtualClock();
+    onTestFinished(() => clock.stop());
+    const member = new VirtualServer(clock).connect();
+    member.skewMs = capturedAtMs - clock.wallMs();
+    const store = withRecipes(embeddedStore(member, { clock: member.clock }), member.clock);
+    for (const [key, value] of entries) await store.put(key, value);
+    await store.put(`queues/${other}/ids/a`, '');
+    const queue = store.queue('mail');
+    const events: string[] = [];
+    const stopController = new AbortController();
+    const handler = async ({ id }: { id: string }) => {
+      if (id.startsWith(name)) events.push(`+${id.at(-1)}`);
+      await clock.sleep(1_000);
+      if (id.startsWith(name)) events.push(`-${id.at(-1)}`);
+    };
+    expect(await queue.cancel(`${name} 2`)).toBe(true);
+    const worker = queue.work(handler, { concurrency: 8, signal: stopController.signal });
+    await clock.sleep(5_000);
+    expect(events).toEqual(['+3', '-3', '+4', '-4']);
+    await clock.sleep(3_600_000);
+    expect(events.slice(4)).toEqual(['+1', '-1']);
+    stopController.abort();
+    await worker;
+    const left = (await store.range({ prefix: 'queues/' })).entries.map(({ key }) => key);
+    expect(left.filter((key) => !key.includes('/ids/'))).toEqual([]);
+  },
+);

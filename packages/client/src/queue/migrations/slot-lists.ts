@@ -23,15 +23,19 @@ const GROUPS_IN_FLIGHT = 30;
 
 /** Converts the lists of those `groups` that have no claimed holder, and deletes their keys in `calls/`. */
 export async function convertSlotLists(scope: CallScope, groups: readonly string[]): Promise<void> {
+  const { revision } = await scope.context.store.txn([], []);
   // A holder that is still in an old layout would not be counted.
   await migrateOldJobs(scope);
-  for (const part of chunk(groups, GROUPS_PER_READ)) await convert(scope, part);
+  for (const part of chunk(groups, GROUPS_PER_READ)) await convert(scope, part, revision);
 }
 
-async function convert(scope: CallScope, groups: readonly string[]): Promise<void> {
+/** A key in the old folders that is not newer than `migratedRevision` is no job, but belongs to a nested queue. */
+async function convert(scope: CallScope, groups: readonly string[], migratedRevision: number): Promise<void> {
   const { context, keys } = scope;
   const { calls, claims, laneSpans } = new OldKeys(keys);
-  const hasNoOldHolders = [...laneSpans, { prefix: claims }].map(isEmpty);
+  const hasNoOldHolders = [...laneSpans, { prefix: claims }].map((span) =>
+    compare(span, 'mod', 'less', migratedRevision + 1),
+  );
   const { read, revision, succeeded } = await context.store.txn(hasNoOldHolders, [
     get({ prefix: keys.claims }),
     ...groups.flatMap((group) => [
