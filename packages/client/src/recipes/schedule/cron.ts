@@ -17,7 +17,7 @@ const MAX_COMPARED_OCCURRENCES = 1_000;
 
 type NextRunAfter = (ms: number) => number;
 
-export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
+export function cronTimetable(pattern: string, timeZone = 'UTC'): Omit<Timetable, 'runsEach'> {
   const nextRunAfter = parseOccurrences(pattern, timeZone);
   return {
     definition: `${pattern.trim().split(/\s+/).join(' ')} ${timeZone}`,

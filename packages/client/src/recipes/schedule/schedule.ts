@@ -25,6 +25,8 @@ const FIRST_RETRY_MS = 1_000;
 const UNFINISHED = 0;
 /** A leader whose clock is further behind the last run than this lets the other processes go first. */
 const TOLERATED_SKEW_MS = 10_000;
+/** With `missed: 'each'`, how many of the runs that are overdue at one time are made up for. */
+const MAX_MISSED_RUNS = 1_000;
 
 /**
  * Additional schedule state. This is stored under a separate key, because older releases expect the main key to hold
@@ -56,6 +58,9 @@ export async function schedule(
     cron: requireType('string'),
     timeZone: requireType('string'),
     graceful: requireType('boolean'),
+    missed: (value, name) => {
+      if (value !== 'once' && value !== 'each') throw misuseError(`${name} must be 'once' or 'each'.`);
+    },
   });
   const { signal, graceful, ttl = DEFAULT_TTL_MS, onError = (error) => warnRunFailed(name, error) } = options;
   const ttlMs = toTtlMs(ttl, 'schedule');
@@ -86,6 +91,8 @@ export async function schedule(
 export interface Timetable {
   /** The timing options as stored: the interval in milliseconds, or the cron pattern followed by its time zone. */
   readonly definition: string;
+  /** Whether every due time gets its own run. The last run is then stored with its due time instead of its start. */
+  readonly runsEach: boolean;
   /** Whether a new schedule runs immediately. */
   readonly startsImmediately: boolean;
   /** Given the start of the last run, waits until the next run is due, and resolves with its due time. */
@@ -99,8 +106,10 @@ export interface Timetable {
   readonly findSharedDueMs?: (formerDefinition: string, lastRunMs: number, nowMs: number) => number | null;
 }
 
-async function createTimetable({ every, cron, timeZone }: Options): Promise<Timetable> {
-  if (cron !== undefined && every === undefined) return (await import('./cron.ts')).cronTimetable(cron, timeZone);
+async function createTimetable({ every, cron, timeZone, missed }: Options): Promise<Timetable> {
+  const runsEach = missed === 'each';
+  if (cron !== undefined && every === undefined)
+    return { ...(await import('./cron.ts')).cronTimetable(cron, timeZone), runsEach };
   if (every === undefined || (cron ?? timeZone) !== undefined) {
     throw misuseError('A schedule needs either the option "every", or the option "cron" with an optional "timeZone".');
   }
@@ -109,16 +118,20 @@ async function createTimetable({ every, cron, timeZone }: Options): Promise<Time
     throw misuseError('The option "every" of schedule is 0. It must be the interval between two runs.');
   return {
     definition: String(everyMs),
+    runsEach,
     startsImmediately: true,
     waitUntilDue: async (lastRunMs, clock, signal) => {
-      // Cap the last run's time at the present, because the previous leader's clock may have been ahead.
-      const dueMs = Math.min(lastRunMs, clock.wallMs()) + everyMs;
+      // The previous leader's clock may have been ahead. A small difference must not shift fixed due times.
+      const isAhead = lastRunMs > clock.wallMs() + (runsEach ? TOLERATED_SKEW_MS : 0);
+      const dueMs = (isAhead ? clock.wallMs() : lastRunMs) + everyMs;
       await clock.sleep(dueMs - clock.wallMs(), signal);
       return dueMs;
     },
     msUntilNextRun: () => everyMs,
   };
 }
+
+class SkippedRunsError extends ClientError {}
 
 class ScheduleRunner {
   readonly key: string;
@@ -134,6 +147,8 @@ class ScheduleRunner {
   #retryCount = 0;
   /** The time of the last run for which this process has stepped down. */
   #steppedDownForMs: number | null = null;
+  /** When this process began to make up for missed runs, and how many of those it has started. */
+  #catchUp = { sinceMs: 0, count: 0 };
 
   constructor(
     context: RecipeContext,
@@ -156,7 +171,7 @@ class ScheduleRunner {
    */
   async serve(term: Ownership, signal: AbortSignal): Promise<void> {
     const { clock } = this.#context;
-    const { definition, startsImmediately } = this.#timetable;
+    const { definition, runsEach, startsImmediately } = this.#timetable;
     this.failure = null;
     this.hasSteppedDown = false;
     let hasBackedOff = false;
@@ -185,13 +200,30 @@ class ScheduleRunner {
         ? (details?.dueMs ?? clock.wallMs())
         : await this.#timetable.waitUntilDue(lastRunMs, clock, signal);
       if (signal.aborted) return;
+      if (runsEach && !isUnfinished && this.#countMissedRun(dueMs) > MAX_MISSED_RUNS) {
+        await this.#skipMissedRuns(term, dueMs, signal);
+        continue;
+      }
       // An unfinished run may have become due by a clock that is ahead of this one.
-      const startedMs = Math.max(dueMs, clock.wallMs());
+      const startedMs = runsEach ? dueMs : Math.max(dueMs, clock.wallMs());
       const attempt = { dueMs, lostAttempts: lostAttempts + 1, token: term.token };
       if (!(await this.#writeState(term, UNFINISHED, attempt))) await this.#waitAfterLostTerm(signal);
       else if (await this.#run(term, dueMs)) await this.#recordCompletion(term, startedMs, attempt);
       else return void (await this.#writeState(term, UNFINISHED, { dueMs }, term.leaseLostSignal));
     }
+  }
+
+  /** Returns the number of this run among those that were overdue together. */
+  #countMissedRun(dueMs: number): number {
+    if (dueMs > this.#catchUp.sinceMs) this.#catchUp = { sinceMs: this.#context.clock.wallMs(), count: 0 };
+    return ++this.#catchUp.count;
+  }
+
+  async #skipMissedRuns(term: Ownership, fromMs: number, signal: AbortSignal): Promise<void> {
+    const { sinceMs } = this.#catchUp;
+    if (!(await this.#writeState(term, sinceMs, {}))) return this.#waitAfterLostTerm(signal);
+    const message = `Over ${MAX_MISSED_RUNS} runs were missed. Those due from ${fromMs} to ${sinceMs} were skipped. Do their work another way.`;
+    this.#report(new SkippedRunsError('TooLarge', 'notApplied', message));
   }
 
   /**
@@ -201,9 +233,17 @@ class ScheduleRunner {
   #install(term: Ownership, lastRunMs: number | null, details: ScheduleDetails | null): Promise<boolean> {
     const nowMs = this.#context.clock.wallMs();
     if (lastRunMs === null) return this.#writeState(term, nowMs, details ?? {});
-    const { findSharedDueMs } = this.#timetable;
-    if (findSharedDueMs === undefined || details === null || lastRunMs === UNFINISHED)
-      return this.#writeState(term, lastRunMs, details ?? {});
+    const { findSharedDueMs, msUntilNextRun } = this.#timetable;
+    if (details === null || lastRunMs === UNFINISHED) return this.#writeState(term, lastRunMs, details ?? {});
+    if (findSharedDueMs === undefined) {
+      // A shorter interval has not missed the runs that it would have had under the longer one.
+      const isShortened = this.#timetable.runsEach && !(lastRunMs + Number(details.definition) <= nowMs);
+      return this.#writeState(
+        term,
+        isShortened ? Math.max(lastRunMs, nowMs - msUntilNextRun(nowMs)) : lastRunMs,
+        details,
+      );
+    }
     const dueMs = findSharedDueMs(details.definition, lastRunMs, nowMs);
     if (dueMs !== null) return this.#writeState(term, UNFINISHED, { dueMs });
     // Moving the last run back to a clock that is behind would repeat that run.
@@ -291,7 +331,10 @@ class ScheduleRunner {
 }
 
 function warnRunFailed(name: string, error: unknown): void {
-  process.emitWarning(`The schedule ${name} failed and will be retried: ${errorText(error)}`);
+  const isSkipped = error instanceof SkippedRunsError;
+  process.emitWarning(
+    `The schedule ${name} ${isSkipped ? 'has skipped runs' : 'failed and will be retried'}: ${errorText(error)}`,
+  );
 }
 
 function lostRunError(attempts: number): ClientError {

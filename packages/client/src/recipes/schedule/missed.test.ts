@@ -1,0 +1,60 @@
+import { expect, test } from 'vitest';
+import { startVirtualStore } from '../../testing/virtual-store.ts';
+
+const MINUTE = 60_000;
+const MINUTELY = [{ every: '1m' }, { cron: '* * * * *' }];
+
+function startSchedules() {
+  const { connect, clock } = startVirtualStore();
+  const dueTimesMs: number[] = [];
+  const errors: unknown[] = [];
+  const runFor = async (ms: number, times: (typeof MINUTELY)[number], workMs = 0) => {
+    const { store } = connect();
+    const work = async ({ dueMs }: { dueMs: number }) => {
+      await clock.sleep(workMs);
+      dueTimesMs.push(dueMs);
+    };
+    const signal = new AbortController();
+    const onError = (error: unknown) => errors.push(error);
+    const done = store.schedule('a', work, {
+      ...times,
+      missed: 'each',
+      graceful: true,
+      signal: signal.signal,
+      onError,
+    });
+    await clock.sleep(ms);
+    signal.abort();
+    await done;
+  };
+  const getGaps = () => dueTimesMs.slice(1).map((dueMs, index) => (dueMs - Number(dueTimesMs[index])) / MINUTE);
+  return { clock, runFor, getGaps, errors };
+}
+
+test.each(MINUTELY)('%o runs each tick of an outage, in order and with its own time', async (times) => {
+  const { clock, runFor, getGaps, errors } = startSchedules();
+  await runFor(2.5 * MINUTE, times, 7_000);
+  await clock.sleep(30 * MINUTE);
+  await runFor(10 * MINUTE, times, 7_000);
+  expect(new Set(getGaps())).toEqual(new Set([1]));
+  expect(getGaps().length).toBeGreaterThanOrEqual(41);
+  expect(errors).toEqual([]);
+});
+
+test.each(MINUTELY)('%o makes up for 1,000 ticks, and reports the rest', async (times) => {
+  const { clock, runFor, getGaps, errors } = startSchedules();
+  await runFor(1.5 * MINUTE, times);
+  const earlierCount = getGaps().length;
+  await clock.sleep(1_500 * MINUTE);
+  await runFor(3 * MINUTE, times);
+  expect(getGaps().findIndex((gap) => gap !== 1)).toBe(earlierCount + 1_000);
+  expect(getGaps().at(-1)).toBe(1);
+  expect(errors).toMatchObject([{ code: 'TooLarge', message: expect.stringContaining('were skipped') }]);
+});
+
+test('a shortened interval does not make up for ticks that were never due', async () => {
+  const { runFor, getGaps } = startSchedules();
+  await runFor(50 * MINUTE, { every: '1h' });
+  await runFor(2.5 * MINUTE, { every: '1m' });
+  expect(getGaps().map(Math.round)).toEqual([50, 1, 1]);
+});
