@@ -4,7 +4,7 @@ import type { EmbeddedMember } from '../store/embedded-member.ts';
 import type { Registers } from '../store/register-types.ts';
 import type { Store } from '../store/types.ts';
 import { systemClock } from '../support/clock.ts';
-import { argumentTypeError } from '../support/error.ts';
+import { argumentTypeError, misuseError } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
 import { type EmbeddedStoreOptions, MemberTransport } from '../transport/in-process/in-process.ts';
 import { withRecipes } from './with-recipes.ts';
@@ -19,6 +19,10 @@ export function inProcess(
   member: EmbeddedMember,
   options: Pick<EmbeddedStoreOptions, 'prefix'> = {},
 ): Store & { readonly registers: Registers } {
+  if (typeof member?.keepAlive !== 'function' && typeof Object(member).health === 'function')
+    throw misuseError(
+      'Only a member of startMember has the store. A replicated class or SQLite is a cluster of its own.',
+    );
   if (typeof member?.keepAlive !== 'function')
     throw argumentTypeError('The first argument of inProcess', member, 'a member', 'inProcess(await startMember())');
   checkOptions('inProcess', options, ['prefix']);

@@ -11,7 +11,11 @@ export type MetricSource = (out: Exposition) => void;
 
 /** Builds a response in Prometheus's text format. All series of a metric are passed in one call. */
 export class Exposition {
-  readonly #writer = new PrometheusWriter();
+  readonly #writer: PrometheusWriter;
+
+  constructor(commonLabels?: Labels) {
+    this.#writer = new PrometheusWriter(commonLabels);
+  }
 
   gauge(name: string, help: string, value: number | readonly (readonly [Labels, number])[]): void {
     this.#writeSamples(name, 'gauge', help, value);
@@ -52,8 +56,8 @@ export class Exposition {
 }
 
 /** Returns the body of the response to `GET /metrics`. */
-export function formatMetrics(sources: readonly MetricSource[]): string {
-  const out = new Exposition();
+export function formatMetrics(sources: readonly MetricSource[], commonLabels?: Labels): string {
+  const out = new Exposition(commonLabels);
   for (const source of sources) source(out);
   return out.toString();
 }

@@ -1,8 +1,8 @@
-/** Writes backups of a user's replicated state, and restores them into the data directories of a new cluster. */
+/** Restores the backup of a user's replicated state into the data directories of a new cluster. */
 
 import { existsSync } from 'node:fs';
-import { mkdir, open, readdir, rename, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { mkdir, open, readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import {
   ByteReader,
   PolderError,
@@ -16,13 +16,10 @@ import {
   snapshotFile,
 } from '@polder/core/internal';
 import { COUNT, checkArgument, FUNCTION, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
-import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
-import { Backup, checksumOfBackup, readBackup } from '../../storage/backup/backup.ts';
-import { RoomChecker } from '../../storage/disk/free-space.ts';
+import { checksumOfBackup, readBackup } from '../../storage/backup/backup.ts';
 import type { Owner } from '../../storage/disk/identity.ts';
 import { machineKind } from '../../storage/disk/state-kind.ts';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
-import { withTemporaryFile } from '../../storage/disk/temporary-files.ts';
 import { deriveBackupId } from '../../storage/restore/backup-id.ts';
 import {
   deriveFirstTerm,
@@ -82,32 +79,6 @@ const OPTIONS_VALIDATOR = fields<RestoreReplicatedOptions>(
   'file',
   'dataDirectory',
 );
-
-/** Writes a backup atomically: the file gets its name only once it is complete and synced. Closes the snapshot. */
-export async function writeBackup(snapshot: SnapshotEncoder, path: string): Promise<void> {
-  const room = new RoomChecker(dirname(path));
-  const backup = new Backup(snapshot);
-  try {
-    await withTemporaryFile(path, async (tempPath) => {
-      const file = await open(tempPath, 'wx', 0o600);
-      try {
-        while (!snapshot.prepare()) await yieldToEventLoop();
-        while (!backup.isComplete) {
-          const bytes = await backup.read();
-          await room.check(bytes.length);
-          await file.writeFile(bytes);
-        }
-        await file.sync();
-      } finally {
-        await file.close();
-      }
-      await rename(tempPath, path);
-    });
-    await syncDirectory(dirname(path));
-  } finally {
-    backup.close();
-  }
-}
 
 /**
  * Creates the data directory for a member of a new cluster. All initial members must be restored from the same file.

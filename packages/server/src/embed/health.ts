@@ -3,9 +3,10 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { protocolOf } from '@polder/core/internal';
-import type { Host } from '../../host/host.ts';
-import { type AnyRequests } from '../../host/requests.ts';
-import { type Exposition, formatMetrics } from '../../metrics/exposition.ts';
+import { checkArgument, createValidator, fields } from '../base/arguments.ts';
+import type { Host } from '../host/host.ts';
+import { type AnyRequests } from '../host/requests.ts';
+import { type Exposition, formatMetrics, type MetricSource } from '../metrics/exposition.ts';
 
 /** Interval between the linearizable reads that measure staleness. Measuring starts with the first health query. */
 const PROBE_INTERVAL_MS = 1_000;
@@ -43,6 +44,21 @@ export interface Health {
   readonly snapshotAtMs: number | null;
 }
 
+export interface MetricsOptions {
+  /** Added to every series, so that several members can share one page. */
+  readonly labels?: Readonly<Record<string, string>>;
+}
+
+const METRICS_OPTIONS = fields<MetricsOptions>({
+  labels: createValidator(
+    (labels) =>
+      typeof labels === 'object' &&
+      labels !== null &&
+      Object.entries(labels).every(([name, value]) => /^[a-z]\w*$/i.test(name) && typeof value === 'string'),
+    'an object of strings, whose names consist of letters, digits and underscores',
+  ),
+});
+
 type AnyHost = Pick<
   Host<never, never, never, never>,
   'options' | 'status' | 'telemetry' | 'links' | 'addressesOf' | 'onClose'
@@ -79,13 +95,15 @@ export class HealthMonitor {
     };
   }
 
-  metrics(): string {
+  metrics(options: MetricsOptions, furtherSources: readonly MetricSource[] = []): string {
+    checkArgument(METRICS_OPTIONS, options, 'options', "member.metrics({ labels: { cluster: 'orders' } })");
     const { telemetry, links } = this.#host;
-    return formatMetrics([
+    const sources: MetricSource[] = [
       (out) => this.#writeMetrics(out),
       (out) => telemetry.write(out),
       (out) => telemetry.writePeers(out, links.tcp),
-    ]);
+    ];
+    return formatMetrics([...sources, ...furtherSources], options.labels);
   }
 
   #writeMetrics(out: Exposition): void {
