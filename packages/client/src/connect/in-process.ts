@@ -2,6 +2,7 @@ import { createRegisters } from '../registers/index.ts';
 import { TransportStore } from '../store/basic-store.ts';
 import type { EmbeddedMember } from '../store/embedded-member.ts';
 import type { Registers } from '../store/register-types.ts';
+import { findObserver } from '../store/simulator.ts';
 import type { Store } from '../store/types.ts';
 import { systemClock } from '../support/clock.ts';
 import { argumentTypeError, misuseError } from '../support/error.ts';
@@ -32,5 +33,7 @@ export function inProcess(
     const { createOperations } = await import('../registers/in-process.ts');
     return createOperations(member, environment, options.prefix ?? '');
   });
-  return { ...withRecipes(new TransportStore(transport, options.prefix)), registers };
+  const store = { ...withRecipes(new TransportStore(transport, options.prefix)), registers };
+  findObserver()?.observeEmbeddedStore(member, store);
+  return store;
 }

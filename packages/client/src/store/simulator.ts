@@ -4,6 +4,7 @@ import type { BasicStore } from './types.ts';
 /** Implemented by `ClientObserver` in `@polder/testing`, which documents each method. */
 interface ClientObserver {
   wrapStore(store: BasicStore, caller: 'program' | 'recipe'): BasicStore;
+  observeEmbeddedStore(member: object, store: object): void;
   report(phrase: string, details?: { readonly attemptOf?: string; readonly isLoss?: boolean }): void;
   trackLease(): { readonly isRenewalPaused: boolean };
   deliver<T>(result: T): T | Promise<T>;

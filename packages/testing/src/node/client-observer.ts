@@ -5,6 +5,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { ProgramAction } from '@polder/core/simulation/internal';
 import type { Host } from '../runtime/host.ts';
+import { ProcessClusters } from './process-clusters.ts';
 
 const STORE_METHODS = ['get', 'range', 'put', 'delete', 'txn', 'watch', 'lease', 'close'] as const;
 type StoreMethod = (typeof STORE_METHODS)[number];
@@ -13,6 +14,7 @@ type Details = Omit<Extract<ProgramAction, { type: 'recipe' }>, 'type' | 'data'>
 
 /** Observes the Polder clients of one incarnation of a member. */
 export class ClientObserver {
+  readonly clusters: ProcessClusters;
   readonly #host: Host;
   readonly #onResult: (() => number) | null;
   /** The store method that is running, if stories omit its requests. Set only while a story is recorded. */
@@ -22,6 +24,7 @@ export class ClientObserver {
 
   /** `onResult` is called before the program gets a result, and returns for how many microseconds to withhold it. */
   constructor(host: Host, onResult: (() => number) | null) {
+    this.clusters = new ProcessClusters(host);
     this.#host = host;
     this.#onResult = onResult;
   }
@@ -38,6 +41,11 @@ export class ClientObserver {
       return (result as Promise<unknown>).then((value) => this.deliver(value));
     };
     return Object.fromEntries(STORE_METHODS.map((name) => [name, (...args) => call(name, args)])) as Store;
+  }
+
+  /** Has the calls of a store of `inProcess` reported, because they are no gRPC calls. */
+  observeEmbeddedStore(member: { readonly name: string }, store: object): void {
+    this.clusters.findByMember(member)?.observeClient(member.name, store);
   }
 
   /** Adds a step to the story. The member is the subject of `phrase`, such as `acquires "tickets"`. */

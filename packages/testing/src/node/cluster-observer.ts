@@ -1,10 +1,10 @@
 /**
- * The simulator's side of `cluster-observer.ts` in `@polder/server`. A cluster of `startCluster` has neither sockets nor
- * files, so a story shows only what this class reports.
+ * The simulator's side of `cluster-observer.ts` in `@polder/server`. Of a cluster inside a program, a story shows only
+ * what this class reports.
  */
 import { inspect } from 'node:util';
 import { promiseHooks } from 'node:v8';
-import type { Host } from '../runtime/host.ts';
+import type { Host, ReportAction } from '../runtime/host.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
@@ -23,13 +23,37 @@ const UNREPORTED_METHODS = new Set([
 const MAX_TEXT_LENGTH = 105;
 
 export class ClusterObserver {
+  /** What stories call the cluster, or null if it is the only one so far. */
+  readonly title: string | null;
+  readonly members = new WeakSet<object>();
   readonly #host: Host;
+  readonly #hiddenDirectories = new Set<string>();
+  readonly #hiddenPorts = new Set<number>();
   /** The calls whose last outcome is unknown, without the member that got them. */
   readonly #unknownCalls = new Set<string>();
   #watchers: WeakMap<object, Promise<unknown>> | null = null;
 
-  constructor(host: Host) {
+  constructor(host: Host, title: string | null) {
     this.#host = host;
+    this.title = title;
+  }
+
+  /** Says to which cluster a member or a partition belongs. */
+  label(text: string): string {
+    return this.title === null ? text : `${text} of ${this.title}`;
+  }
+
+  /** Leaves the members' data directories and their connections to each other out of stories. */
+  hide(directories: readonly string[], ports: readonly number[]): void {
+    for (const directory of directories) this.#hiddenDirectories.add(`${directory}/`);
+    for (const port of ports) this.#hiddenPorts.add(port);
+  }
+
+  isHidden(action: Parameters<ReportAction>[0]): boolean {
+    if (action.type === 'socket')
+      return action.route?.split(' ').some((end) => this.#hiddenPorts.has(Number(end.split(':')[1]))) === true;
+    if (action.type !== 'file') return false;
+    return [...this.#hiddenDirectories].some((directory) => `${action.path}/`.startsWith(directory));
   }
 
   /** Reports what the program does to the cluster, such as `crashes m1`. A story never omits such a step. */
@@ -39,11 +63,15 @@ export class ClusterObserver {
 
   /** Reports what a member of the cluster does by itself, such as `becomes the leader`. */
   reportMember(name: string, phrase: string): void {
-    this.#host.createCallSiteReporter()?.({ type: 'recipe', data: phrase, subject: name, isNotable: true });
+    this.#host.createCallSiteReporter()?.({ type: 'recipe', data: phrase, subject: this.label(name), isNotable: true });
   }
 
-  /** Makes a client report each call and its outcome while a story is being recorded, and returns it. */
-  observeClient<Client extends object>(member: string, client: Client, path = ''): Client {
+  /**
+   * Makes a client report each call and its outcome while a story is being recorded, and returns it. `member` is null
+   * if the client has none of its own.
+   */
+  observeClient<Client extends object>(member: string | null, client: Client, path = ''): Client {
+    const where = member === null ? (this.title ?? 'the cluster') : this.label(member);
     for (const [name, value] of Object.entries(client)) {
       if (name === 'registers') this.observeClient(member, value as object, 'registers.');
       if (typeof value !== 'function' || UNREPORTED_METHODS.has(name)) continue;
@@ -51,9 +79,27 @@ export class ClusterObserver {
       (client as Record<string, Method>)[name] =
         name === 'session'
           ? (...args) => this.observeClient(member, method(...args) as object, 'session.')
-          : (...args) => this.#call(member, path + name, method, args);
+          : (...args) => this.#call(where, path + name, method, args);
     }
     return client;
+  }
+
+  /** Like `observeClient`, for the named methods of an embedded member and of its sessions. */
+  observeMember(member: { readonly name: string }, methods: readonly string[]): void {
+    this.members.add(member);
+    const observe = (target: object, path: string): void => {
+      for (const name of methods.filter((each) => each in target)) {
+        const method = (Reflect.get(target, name) as Method).bind(target);
+        const call: Method = (...args) => this.#call(this.label(member.name), path + name, method, args);
+        const openSession: Method = async (...args) => {
+          const session = (await method(...args)) as object;
+          observe(session, 'session.');
+          return session;
+        };
+        Reflect.set(target, name, name === 'session' ? openSession : call);
+      }
+    };
+    observe(member, '');
   }
 
   #call(member: string, name: string, method: Method, args: unknown[]): unknown {
@@ -68,7 +114,11 @@ export class ClusterObserver {
       isNotable: isRepeated,
     });
     const onValue = (value: unknown): void =>
-      report({ type: 'recipe', data: `gets \`${formatResult(value)}\` for \`${call}\` from ${member}` });
+      report({
+        type: 'recipe',
+        data: `gets \`${formatResult(value)}\` for \`${call}\` from ${member}`,
+        isNotable: isRepeated,
+      });
     const onError = (error: unknown): never => {
       const isNotable = Object(error).outcome === 'unknown';
       if (isNotable) this.#unknownCalls.add(fullCall);

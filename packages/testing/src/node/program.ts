@@ -244,6 +244,7 @@ function startMember<State>(
   const host: Host = {
     ...simulatorHost,
     setTimer: (afterUs, callback) => simulatorHost.setTimer(afterUs, () => nextTick(callback)),
+    createCallSiteReporter: () => clientObserver.clusters.filter(simulatorHost.createCallSiteReporter()),
   };
   const { network, clientObserver } = connectHarness(harness, host, names);
   const { polder, state, role } = createSimulatorGlobal(host, clientObserver);

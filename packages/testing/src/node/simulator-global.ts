@@ -2,7 +2,7 @@
 import type { Json } from '@polder/core/simulation/internal';
 import type { Host } from '../runtime/host.ts';
 import type { ClientObserver } from './client-observer.ts';
-import { ClusterObserver } from './cluster-observer.ts';
+import type { ProcessClusters } from './process-clusters.ts';
 
 /** What the faults need to know about a member of a replicated system. */
 interface Role {
@@ -46,9 +46,9 @@ export function createSimulatorGlobal(
 } {
   let getRole = (): Role => ({});
   let getExposedState: () => unknown = () => null;
-  const polder: Simulator & { readonly clientObserver: ClientObserver; observeCluster(): ClusterObserver } = {
+  const polder: Simulator & { readonly clientObserver: ClientObserver; observeCluster: ProcessClusters['observe'] } = {
     clientObserver,
-    observeCluster: () => new ClusterObserver(host),
+    observeCluster: (identity, name) => clientObserver.clusters.observe(identity, name),
     expose: (state) => {
       if (typeof state === 'function') getExposedState = state;
       else throw new TypeError('polder.expose needs a function that returns the state, such as `() => ({ count })`.');

@@ -1,11 +1,11 @@
 /** The one-line start of a simulated cluster, with either protocol that tolerates crashes. */
-import { checkArgument, looseFields, OBJECT, oneOf } from '../../base/argument-checks.ts';
+import { ANYTHING, checkArgument, fields, looseFields, OBJECT, oneOf } from '../../base/argument-checks.ts';
 import type { Timing } from '../../consensus/timing.ts';
 import { MEMBER_COUNT } from '../simulation/argument-validators.ts';
 import { toMicroseconds } from '../simulation/duration.ts';
 import { PaxosCluster, type PaxosClusterOptions } from './paxos/protocol.ts';
 import { type ClusterOptions, SimulatedCluster } from './raft/protocol.ts';
-import type { LinkConditions } from './store/cluster.ts';
+import { type LinkConditions, SETTINGS } from './store/cluster.ts';
 import { FAST_TIMING } from './store/types.ts';
 
 type Settings<Options> = Partial<Omit<Options, 'members'>> & LinkConditions;
@@ -53,6 +53,12 @@ export function cluster(
   checkArgument(MEMBER_COUNT, members, 'members', usage);
   checkArgument(OBJECT, options, 'options', usage);
   checkArgument(looseFields({ consensus: oneOf('raft', 'paxos') }), options, 'options', pbftUsage);
+  checkArgument(
+    fields({ consensus: ANYTHING, delay: ANYTHING, loss: ANYTHING, ...SETTINGS }),
+    options,
+    'options',
+    usage,
+  );
   const { consensus, delay, loss, ...others } = options;
   const delayUs = delay === undefined ? 0 : toMicroseconds(delay, 'delay', usage);
   const timing = options.timing ?? scaleTiming(delayUs, options.initial ?? members);

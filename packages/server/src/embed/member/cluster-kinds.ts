@@ -10,7 +10,11 @@ import type { MemberEnvironment } from '../../host/options.ts';
 import { decodeEnvelope } from '../sessions/envelope.ts';
 import { commandCodec } from '../state-machine/codec/codec.ts';
 import { type Replicated, type ReplicatedOptions, startReplicated } from '../state-machine/replicated.ts';
+import { rethrowAsOutage, type Target, watchThroughChanges } from './cluster-target.ts';
 import { type Member, type MemberOptions, type MemberStatus, startMember } from './member.ts';
+
+/** How long a client without a member of its own waits for a leader by default. */
+const FAILOVER_TIMEOUT_MS = 5_000;
 
 export type StoreClusterClient = ReturnType<typeof inProcess>;
 export type MachineClusterClient<Command, Result, View> = Pick<
@@ -20,8 +24,7 @@ export type MachineClusterClient<Command, Result, View> = Pick<
 
 export interface ClusterKind<Client, Command, Hosted extends HostedMember = HostedMember> {
   start(options: MemberOptions & { readonly network: LocalNetwork }, environment: MemberEnvironment): Promise<Hosted>;
-  /** Both functions return the member's latest incarnation. `running` throws while it is down. */
-  createClient(members: { running(): Hosted; latest(): Hosted }): Client;
+  createClient(target: Target<Hosted>): Client;
   closeClient?(client: Client): Promise<void>;
   /** Reads linearizably, and resolves with whether the member serves everything. */
   probe(member: Hosted, signal: AbortSignal): Promise<boolean>;
@@ -34,14 +37,23 @@ export async function loadStoreKind(): Promise<ClusterKind<StoreClusterClient, S
   const { inProcess } = await import('@polder/client');
   return {
     start: startMember,
-    createClient(members) {
-      const current = (): Required<Parameters<typeof inProcess>[0]> => members.running();
+    createClient(target) {
+      const current = (): Required<Parameters<typeof inProcess>[0]> => target.running();
       return inProcess({
-        propose: async (...input) => current().propose(...input),
-        read: async (...input) => current().read(...input),
-        watch: (...input) => current().watch(...input),
-        keepAlive: async (...input) => current().keepAlive(...input),
-        callRegisters: (...input) => members.latest().callRegisters(...input),
+        propose: async (...input) =>
+          current()
+            .propose(...input)
+            .catch(rethrowAsOutage),
+        read: async (...input) =>
+          current()
+            .read(...input)
+            .catch(rethrowAsOutage),
+        watch: (...input) => watchThroughChanges(target, ...input),
+        keepAlive: async (...input) =>
+          current()
+            .keepAlive(...input)
+            .catch(rethrowAsOutage),
+        callRegisters: (...input) => target.latest().callRegisters(...input),
       });
     },
     closeClient: (client) => client.close(),
@@ -62,11 +74,12 @@ export function createMachineKind<Command, Result, State, View>({
   return {
     start: (options, environment) =>
       startReplicated(options as ReplicatedOptions<Command, Result, State, View>, environment),
-    createClient: (members) => ({
-      propose: (command, options) => untilServed(options, (limits) => members.running().propose(command, limits)),
-      proposeAt: (command, options) => untilServed(options, (limits) => members.running().proposeAt(command, limits)),
-      read: (query, options) => untilServed(options, (limits) => members.running().read(query, limits)),
-      readLocal: (query) => members.running().readLocal(query),
+    createClient: (target) => ({
+      propose: (command, options) => untilServed(target, options, (member, limits) => member.propose(command, limits)),
+      proposeAt: (command, options) =>
+        untilServed(target, options, (member, limits) => member.proposeAt(command, limits)),
+      read: (query, options) => untilServed(target, options, (member, limits) => member.read(query, limits)),
+      readLocal: (query) => target.running().readLocal(query),
     }),
     probe: (member, signal) => member.read(() => true, { signal }),
     getStatus(member) {
@@ -81,14 +94,15 @@ export function createMachineKind<Command, Result, State, View>({
 }
 
 /** A member that is cut off or down refuses at once. Given a timeout, a client waits for it, as that of the store does. */
-async function untilServed<Options extends CallOptions, Value>(
+async function untilServed<Hosted, Options extends CallOptions, Value>(
+  target: Target<Hosted>,
   options: Options | undefined,
-  attempt: (options: Options | undefined) => Promise<Value>,
+  attempt: (member: Hosted, options: Options | undefined) => Promise<Value>,
 ): Promise<Value> {
   const limits = options && withTimeoutMs(options);
-  if (!limits?.timeoutMs) return attempt(options);
-  const retry = { code: 'NoLeader', timeoutMs: limits.timeoutMs, intervalMs: 20 };
-  return retryWhileRejected(SYSTEM_CLOCK, retry, (timeoutMs) =>
-    attempt({ ...limits, timeoutMs: Math.max(1, timeoutMs) }),
+  const timeoutMs = limits?.timeoutMs ?? (target.failsOver ? FAILOVER_TIMEOUT_MS : 0);
+  if (!timeoutMs) return attempt(target.running(), options);
+  return retryWhileRejected(SYSTEM_CLOCK, { code: 'NoLeader', timeoutMs, intervalMs: 20 }, (remainingMs) =>
+    attempt(target.running(), { ...limits, timeoutMs: Math.max(1, remainingMs) } as Options),
   );
 }

@@ -1,4 +1,5 @@
 /** A whole cluster inside one process, without ports or files, for learning and for tests. */
+import { EventEmitter } from 'node:events';
 import { type LogRow, listLog, PolderError } from '@polder/core/internal';
 import type { StoreCommand } from '@polder/core/kv/internal';
 import { ANYTHING, checkArgument, createValidator, DURATION, fields, WAIT_OPTIONS } from '../../base/arguments.ts';
@@ -10,6 +11,7 @@ import { sleep, withDeadline } from '../../base/waiting.ts';
 import { type HostedMember, VIEW_LOG } from '../../host/hosted-member.ts';
 import { LocalNetwork, type NetworkConditions } from '../../host/local-network.ts';
 import { MemoryVolume } from '../../storage/memory-disk.ts';
+import { createClusterObserver, observeMember } from '../cluster-observer.ts';
 import type { ReplicatedOptions } from '../state-machine/replicated.ts';
 import type { CodecsOption } from '../state-machine/state-machine.ts';
 import {
@@ -19,7 +21,6 @@ import {
   type MachineClusterClient,
   type StoreClusterClient,
 } from './cluster-kinds.ts';
-import { createClusterObserver, observeMember } from './cluster-observer.ts';
 import type { MemberOptions, MemberStatus } from './member.ts';
 
 interface WaitOptions {
@@ -41,7 +42,7 @@ export type MachineClusterOptions<Command, Result, State, View> = Omit<ClusterOp
   CodecsOption<Command, Result, State> & {
     /** Creates an empty state machine, such as `() => new Bank()`. */
     readonly stateMachine: ReplicatedOptions<Command, Result, State, View>['stateMachine'];
-  } & Pick<ReplicatedOptions<Command, Result, State, View>, 'check' | 'snapshots' | 'verifyDeterminism'>;
+  } & Pick<ReplicatedOptions<Command, Result, State, View>, 'check' | 'snapshots' | 'verifyDeterminism' | 'version'>;
 
 /** A failed member has the role `down`, and otherwise its last status. */
 export type ClusterMemberStatus = Omit<MemberStatus, 'role'> & {
@@ -84,6 +85,7 @@ const OPTIONS = fields<ClusterOptions & MachineClusterOptions<never, never, neve
   check: ANYTHING,
   snapshots: ANYTHING,
   verifyDeterminism: ANYTHING,
+  version: ANYTHING,
 });
 
 /**
@@ -116,7 +118,9 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
   readonly #slots = new Map<string, Slot<Client>>();
   /** All starts share it, so that a member which recovers under fake timers outlasts them. */
   readonly #clock = createMemberClock();
-  readonly #observer = createClusterObserver();
+  readonly #observer = createClusterObserver(this.#network);
+  readonly #events = new EventEmitter().setMaxListeners(0);
+  #failoverClient: Client | null = null;
   #isClosed = false;
 
   private constructor(kind: ClusterKind<Client, Command>, size: number) {
@@ -130,7 +134,9 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
   ): Promise<Cluster<Client, Command>> {
     const { members = 3, timeout: _timeout, signal: _signal, ...memberOptions } = options;
     const cluster = new Cluster(kind, members);
-    cluster.#observer?.reportFault(`starts a cluster in its own process, with ${cluster.names.join(', ')}`);
+    cluster.#observer?.reportFault(
+      `starts ${cluster.#observer.title ?? 'a cluster'} in its own process, with ${cluster.names.join(', ')}`,
+    );
     const starts = cluster.names.map((name) => cluster.#addMember(name, memberOptions));
     try {
       await Promise.all(starts);
@@ -146,9 +152,14 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
     }
   }
 
-  /** Returns the client that talks only to this member. Its calls fail while the member is down. */
-  client(name: string): Client {
-    return this.#findSlot(name).client;
+  /**
+   * Returns the client that talks only to the named member. Its calls fail while that member is down. Without a name,
+   * the client follows the leader.
+   */
+  client(name?: string): Client {
+    if (name !== undefined) return this.#findSlot(name).client;
+    this.#failoverClient ??= this.#createClient(null);
+    return this.#failoverClient;
   }
 
   /** Waits for a leader that a majority confirms, and returns its name. Throws `NoLeader` at the timeout. */
@@ -185,26 +196,29 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
     if (this.#observer === undefined) return;
     const others = this.names.filter((name) => !groups.flat().includes(name));
     const sides = [...groups, others].filter(({ length }) => length > 0).map((group) => `[${group.join(', ')}]`);
-    this.#observer.reportFault(`partitions the cluster into ${sides.join(' | ')}`);
+    this.#observer.reportFault(`partitions ${this.#observer.title ?? 'the cluster'} into ${sides.join(' | ')}`);
   }
 
   /** Ends the partition. */
   heal(): void {
     this.#network.heal();
-    this.#observer?.reportFault('heals the partition');
+    this.#observer?.reportFault(`heals ${this.#observer.label('the partition')}`);
   }
 
   /** Delays or drops the messages between members. `{}` restores a perfect network. */
   setNetworkConditions(conditions: NetworkConditions): void {
     this.#network.setConditions(conditions);
-    this.#observer?.reportFault(`sets the cluster's network to \`${JSON.stringify(conditions)}\``);
+    this.#observer?.reportFault(
+      `sets ${this.#observer.title ?? 'the cluster'}'s network to \`${JSON.stringify(conditions)}\``,
+    );
   }
 
   /** Stops a member as if it had crashed. It keeps its disk. */
   fail(name: string): Promise<void> {
     return this.#change(name, async (slot) => {
-      if (!slot.isDown && !this.#isClosed) this.#observer?.reportFault(`crashes ${name}`);
+      if (!slot.isDown && !this.#isClosed) this.#observer?.reportFault(`crashes ${this.#observer.label(name)}`);
       slot.isDown = true;
+      this.#events.emit('change');
       await slot.member.close({ graceful: false });
     });
   }
@@ -214,16 +228,19 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
     return this.#change(name, async (slot) => {
       this.#throwIfClosed();
       if (!slot.isDown) return;
-      this.#observer?.reportFault(`restarts ${name}`);
+      this.#observer?.reportFault(`restarts ${this.#observer.label(name)}`);
       slot.member = await slot.start();
       slot.isDown = false;
+      this.#events.emit('change');
     });
   }
 
   /** Closes all clients and members. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.allSettled([...this.#slots.values()].map(async ({ client }) => this.#kind.closeClient?.(client)));
+    const clients = [...this.#slots.values()].map(({ client }) => client);
+    if (this.#failoverClient !== null) clients.push(this.#failoverClient);
+    await Promise.allSettled(clients.map(async (client) => this.#kind.closeClient?.(client)));
     await Promise.all([...this.#slots.keys()].map((name) => this.fail(name)));
   }
 
@@ -244,18 +261,42 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
       void member.stopped.then(() => {
         const slot = this.#slots.get(name);
         if (slot?.member === member) slot.isDown = true;
+        this.#events.emit('change');
       });
+      member.events.on('role', () => this.#events.emit('change'));
       return member;
     };
-    const running = (): HostedMember => {
-      const { member, isDown } = this.#findSlot(name);
-      if (isDown)
-        throw new OperationError('NoLeader', 'notApplied', `Member ${name} is down. Recover it, or ask another.`);
-      return member;
-    };
-    const client = this.#kind.createClient({ running, latest: () => this.#findSlot(name).member });
-    this.#observer?.observeClient(name, client);
+    const client = this.#createClient(name);
     this.#slots.set(name, { member: await start(), isDown: false, change: Promise.resolve(), start, client });
+  }
+
+  #createClient(ownName: string | null): Client {
+    const findSlot = (): Slot<Client> => this.#findSlot(ownName ?? this.#chooseMember());
+    const running = (): HostedMember => {
+      const { member, isDown } = findSlot();
+      if (!isDown) return member;
+      throw new OperationError('NoLeader', 'notApplied', `Member ${member.name} is down. Recover it, or ask another.`);
+    };
+    const client = this.#kind.createClient({
+      failsOver: ownName === null,
+      running,
+      latest: () => findSlot().member,
+      isDown: () => findSlot().isDown,
+      events: this.#events,
+    });
+    this.#observer?.observeClient(ownName, client);
+    return client;
+  }
+
+  /** Returns the leader of the highest term, or else a member that runs, or else the first. */
+  #chooseMember(): string {
+    const rank = (name: string): number => {
+      const { member, isDown } = this.#findSlot(name);
+      if (isDown) return -2;
+      const { role, term } = this.#kind.getStatus(member);
+      return role === 'leader' ? term : -1;
+    };
+    return this.names.reduce((best, name) => (rank(name) > rank(best) ? name : best));
   }
 
   get #running(): HostedMember[] {

@@ -9,6 +9,7 @@ import { formatDuration, formatMilliseconds, plural, toPrintable } from '../../c
 import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Json } from '../protocol.ts';
 import { capitalize, describeChanges, formatOperation, formatProtocolSteps, type StoryMoment } from './format.ts';
+import { findMentions } from './mentions.ts';
 import { hasProgramActions } from './program-slice.ts';
 import { isFaultStep, type StoryEvent, type StoryStep } from './step.ts';
 
@@ -59,7 +60,14 @@ function formatProgramSteps(steps: readonly StoryStep[], maxEntries: number): Re
       ? allEntries
       : collapseRecurring(allEntries, ({ dedupText }, faultCount) => `${faultCount} ${dedupText}`);
   if (visibleEntries.length > maxEntries) visibleEntries = collapseRecurring(allEntries, keyIgnoringConnections);
-  if (visibleEntries.length > maxEntries) visibleEntries = collapseRecurring(allEntries, keyIgnoringValues);
+  if (visibleEntries.length > maxEntries) {
+    const texts = allEntries.map(({ dedupText }) => dedupText ?? '');
+    const mentions = findMentions(texts, steps.at(-1)?.event, maxEntries / 4);
+    const keptEntries = allEntries.map((entry, index) =>
+      mentions.has(index) ? { ...entry, dedupText: null, isNotable: true } : entry,
+    );
+    visibleEntries = collapseRecurring(keptEntries, keyIgnoringValues);
+  }
   return visibleEntries.length > maxEntries ? omitMiddle(visibleEntries, maxEntries) : visibleEntries;
 }
 

@@ -6,6 +6,7 @@ import { Host } from '../../../host/host.ts';
 import type { StorageLocation } from '../../../host/hosted.ts';
 import { type EmbeddedOptions, type MemberEnvironment, type Placement, resolveOptions } from '../../../host/options.ts';
 import { machineKind } from '../../../storage/disk/state-kind.ts';
+import { observeStart } from '../../cluster-observer.ts';
 import { commandCodec } from '../codec/codec.ts';
 import { resultCodec } from '../codec/result-codec.ts';
 import { encodeCommand } from '../commands.ts';
@@ -14,6 +15,7 @@ import { checkedFactory } from '../machine-factory.ts';
 import {
   type MachineOptions,
   REPLICATED_OPTIONS,
+  REPORTED_METHODS,
   Replicated,
   UNSUPPORTED_OPTIONS,
   withSnapshotOptions,
@@ -62,6 +64,7 @@ export async function startOnDiskHost<Command, Result, View>(
   const { codecs = {}, version, skipEntries = [] } = options;
   const create = checkedFactory(options.stateMachine, 'open', 'apply', 'commit');
   const results = resultCodec(codecs.result);
+  const observe = observeStart(resolved, REPORTED_METHODS);
   let wake = (): void => undefined;
   const createHosted = (location: StorageLocation) => {
     if (location === null) throw new Error('Expected a storage location, because dataDirectory is set.');
@@ -91,7 +94,7 @@ export async function startOnDiskHost<Command, Result, View>(
     encode: (command) => encodeCommand(command, encodingOptions),
     decode: (result) => results.decode(result),
   });
-  return { host, member, wake };
+  return { host, member: observe(member), wake };
 }
 
 /**
