@@ -1,0 +1,29 @@
+/** Starts the box office's processes on this machine. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { join } from 'node:path';
+
+export interface Layout {
+  readonly directory: string;
+  readonly paymentsPort: number;
+  readonly ports: readonly number[];
+  readonly peerPorts: readonly number[];
+}
+
+function start(file: string, env: Readonly<Record<string, string>>): ChildProcess {
+  const options = { env: { ...process.env, HOST: '127.0.0.1', ...env }, stdio: 'inherit' } as const;
+  return spawn(process.execPath, [join(import.meta.dirname, file)], options);
+}
+
+export function startPayments({ paymentsPort }: Layout): ChildProcess {
+  return start('payments.ts', { PORT: String(paymentsPort) });
+}
+
+export function startInstance({ directory, paymentsPort, ports, peerPorts }: Layout, index: number): ChildProcess {
+  return start('service.ts', {
+    MEMBER: String(index + 1),
+    PORT: String(ports[index]),
+    DATA: join(directory, `m${index + 1}`),
+    PEERS: peerPorts.map((port) => `127.0.0.1:${port}`).join(),
+    PAYMENTS: `http://127.0.0.1:${paymentsPort}`,
+  });
+}
