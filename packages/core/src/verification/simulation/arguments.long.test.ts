@@ -12,6 +12,7 @@ describe('an invalid argument is rejected with a usage example', () => {
   const calls: [problem: string, call: () => unknown][] = [
     ['members must be a number of members from 1 to 31, but is an object', () => cluster(asInvalid({ members: 3 }))],
     ['options must be an object, but is 7', () => cluster(3, asInvalid(7))],
+    ['it accepts consensus, delay, loss, seed', () => cluster(3, asInvalid({ unheardOf: 7 }))],
     ['options has no field "sead": you may mean seed', () => cluster(3, asInvalid({ sead: 7 }))],
     ['options.consensus must be one of', () => cluster(3, asInvalid({ consensus: 'pbft' }))],
     ['members must be a number of members from 1 to 31, but is missing', () => raft(asInvalid())],

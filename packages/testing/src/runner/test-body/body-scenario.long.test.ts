@@ -276,6 +276,28 @@ describe('the story of a test with startCluster', () => {
       .replace(/\s+/g, ' ');
   };
 
+  test('tells a second cluster from the first', async () => {
+    const story = await tellStory(`
+      const second = await startCluster({ members: 1 });
+      await cluster.fail('m1');
+      await second.fail('m1');
+      throw new Error('the end');`);
+    expect(story).toMatch(/crashes m1(?! of).*crashes m1 of cluster 2/);
+  });
+
+  test('shows the calls and jobs of an embedded member, and not its files', async () => {
+    const story = await tellStory(`
+      const { startMember } = await import('@polder/server');
+      const { inProcess } = await import('@polder/client');
+      const store = inProcess(await startMember({ cluster: 'shop', dataDirectory: 'data' }));
+      await store.put('a', '1');
+      await store.queue('mail').add(1, { id: 'letter' });
+      await new Promise((resolve) => store.queue('mail').work((job) => job.step('post', () => 7).then(resolve)));
+      throw new Error('the end');`);
+    expect(story).toMatch(/calls `put\('a', '1'\)` on m1 of shop.*job letter starts attempt 1.*"post"/);
+    expect(story).not.toMatch(/data\/|bytes/);
+  });
+
   test('shows the faults, the leaders, and the calls of the store and the registers with their outcomes', async () => {
     const story = await tellStory(`
       const leader = await cluster.leader();
