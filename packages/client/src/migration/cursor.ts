@@ -1,3 +1,4 @@
+import { successorKey } from '../store/operations.ts';
 import type { BasicStore, Entry, RangeResult } from '../store/types.ts';
 import { type CallContext, retryTransient } from './retry.ts';
 
@@ -56,7 +57,7 @@ export class Cursor {
       1,
       Math.min(MAX_PAGE_ENTRIES, this.#limit * 4, Math.floor((entries.length * PAGE_BYTES) / bytes)),
     );
-    this.#nextPage = more && last !== undefined ? this.#read(keyAfter(last.keyBytes)) : null;
+    this.#nextPage = more && last !== undefined ? this.#read(successorKey(last.keyBytes)) : null;
     return last !== undefined;
   }
 
@@ -67,11 +68,4 @@ export class Cursor {
     page.catch(() => undefined);
     return page;
   }
-}
-
-/** Returns the next possible key. */
-function keyAfter(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
 }

@@ -383,3 +383,7 @@ function malformedError(problem: string, cause?: unknown): PolderError {
   const message = `A message ${problem}. It is damaged, or another version of Polder wrote it.`;
   return new PolderError('MalformedBytes', message, { cause });
 }
+
+export function arePresentAndEqual(a: Uint8Array | null, b: Uint8Array | null): boolean {
+  return a !== null && b !== null && equalBytes(a, b);
+}

@@ -9,7 +9,7 @@
  * Until the index is complete, page damage is found only when consecutive scans cover a whole tree, because the digest
  * of the scanned entries can then be compared with the tree's digest.
  */
-import { compareBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
+import { arePresentAndEqual, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
 import type { PolderError } from '../../base/error.ts';
 import { isSingleKey } from '../bounds.ts';
 import type { Tree } from '../engine.ts';
@@ -209,7 +209,8 @@ export class VerifiedTree implements Tree {
     const next = this.#withDamageReporting(() => this.#tree.skip(from, to, keyCount));
     if (!this.#verifiesGaps) return next;
     return this.#withDamageReporting(() => {
-      const isConsistent = next === null ? this.count(from, to) <= keyCount : isSame(this.#firstKeyFrom(next), next);
+      const isConsistent =
+        next === null ? this.count(from, to) <= keyCount : arePresentAndEqual(this.#firstKeyFrom(next), next);
       if (!isConsistent) throw this.#damageError('keys are out of order');
       if (next !== null) this.#verifyCount(from, next, keyCount);
       return next;
@@ -272,7 +273,8 @@ export class VerifiedTree implements Tree {
     if (isEmpty !== (count === 0)) throw this.#damageError('keys are out of order');
     if (isEmpty) return;
     const last = to === null ? this.#keyBefore(null) : this.#gapAt(to).before;
-    if (!isSame(last, this.#tree.skip(from, null, count - 1))) throw this.#damageError('keys are out of order');
+    if (!arePresentAndEqual(last, this.#tree.skip(from, null, count - 1)))
+      throw this.#damageError('keys are out of order');
   }
 
   #gapAt(key: Uint8Array): Gap {
@@ -363,8 +365,4 @@ function isBelow(key: Uint8Array, bound: Uint8Array | null): boolean {
 
 function isInside({ before, after }: Gap, key: Uint8Array): boolean {
   return isBelow(key, after) && (before === null || compareBytes(before, key) < 0);
-}
-
-function isSame(a: Uint8Array | null, b: Uint8Array | null): boolean {
-  return a !== null && b !== null && equalBytes(a, b);
 }

@@ -3,6 +3,7 @@
  * objects without copying them, and is used only while there are watches.
  */
 import type { Version } from '../version.ts';
+import { versionSize } from '../version-reader.ts';
 
 export interface RecentChangesLimits {
   /** Maximum number of changes. */
@@ -34,7 +35,7 @@ export class RecentChanges {
 
   add(version: Version): void {
     this.#versions.push(version);
-    this.#sizeBytes += sizeOfVersion(version);
+    this.#sizeBytes += versionSize(version);
     const { changes, sizeBytes } = this.#limits;
     if (this.#versions.length > changes || this.#sizeBytes > sizeBytes) this.#evictHalf();
   }
@@ -83,13 +84,9 @@ export class RecentChanges {
     while (count > 0 && this.#versions[count - 1]?.modRevision === modRevision) count--;
     const endsAtRevisionBoundary = count > 0;
     const evicted = this.#versions.splice(0, endsAtRevisionBoundary ? count : half);
-    for (const version of evicted) this.#sizeBytes -= sizeOfVersion(version);
+    for (const version of evicted) this.#sizeBytes -= versionSize(version);
     const from = this.#firstRevision;
     this.#firstRevision = endsAtRevisionBoundary ? modRevision : modRevision + 1;
     if (endsAtRevisionBoundary) this.#onEvicted(evicted, from, modRevision - 1);
   }
-}
-
-export function sizeOfVersion(version: Version): number {
-  return version.key.length + (version.value?.length ?? 0);
 }

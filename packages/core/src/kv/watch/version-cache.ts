@@ -1,6 +1,7 @@
 import type { Version } from '../version.ts';
+import { versionSize } from '../version-reader.ts';
 import type { FoundChange } from './found-changes.ts';
-import { type RecentChangesLimits, sizeOfVersion } from './recent-changes.ts';
+import { type RecentChangesLimits } from './recent-changes.ts';
 
 /** A cache of versions that one watch has read from the store and that other watches will need soon. */
 export class VersionCache {
@@ -19,7 +20,7 @@ export class VersionCache {
     if (cached !== undefined) return cached;
     const version = load();
     this.#youngGeneration.set(change, version);
-    this.#youngBytes += sizeOfVersion(version);
+    this.#youngBytes += versionSize(version);
     const { changes, sizeBytes } = this.#limits;
     if (this.#youngGeneration.size >= changes / 2 || this.#youngBytes >= sizeBytes / 2)
       this.#rotate(this.#youngGeneration);

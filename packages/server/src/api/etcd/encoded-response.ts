@@ -1,5 +1,6 @@
 /** Encodes large responses in steps, and yields to the event loop between them. */
 import type { DeleteRangeResponse, KeyValue, ResponseOp, TxnResponse } from '@polder/core/kv/internal';
+import { countBytes } from '../../base/count-bytes.ts';
 import { runInSteps } from '../../store/long-reads.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
 import {
@@ -24,7 +25,7 @@ export class EncodedResponse implements LongResponse {
   #chunks: Uint8Array[];
 
   private constructor(chunks: Uint8Array[], isFieldAligned: boolean) {
-    this.length = totalLength(chunks);
+    this.length = countBytes(chunks);
     this.isFieldAligned = isFieldAligned;
     this.#chunks = chunks;
   }
@@ -102,10 +103,6 @@ function countPairs(response: ResponseOp): number {
   }
 }
 
-function totalLength(chunks: readonly Uint8Array[]): number {
-  return chunks.reduce((sum, { length }) => sum + length, 0);
-}
-
 function* encodeListParts<Item>(
   prefix: Uint8Array,
   items: readonly Item[],
@@ -124,8 +121,8 @@ function* encodeTxnParts({ succeeded, responses }: TxnResponse, header: HeaderFi
   for (const response of responses) {
     // Each element of `responses` (field 3) is a `ResponseOp` message, which wraps one operation's response.
     const { field, content } = yield* encodeOperationParts(response);
-    const inner = [encodeFieldPrefix(field, totalLength(content)), ...content];
-    parts.push(encodeFieldPrefix(3, totalLength(inner)));
+    const inner = [encodeFieldPrefix(field, countBytes(content)), ...content];
+    parts.push(encodeFieldPrefix(3, countBytes(inner)));
     for (const part of inner) parts.push(part);
   }
   return parts;

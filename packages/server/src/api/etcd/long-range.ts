@@ -6,6 +6,7 @@
 import { performance } from 'node:perf_hooks';
 import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import type { KeyValue, LongRange, PairStream } from '@polder/core/kv/internal';
+import { countBytes } from '../../base/count-bytes.ts';
 import { containerLimitBytes } from '../../base/memory-limit.ts';
 import { runExclusively, runInSteps } from '../../store/long-reads.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
@@ -95,7 +96,7 @@ export class LongRangeResponse implements LongResponse {
   }
 
   get bufferedBytes(): number {
-    return totalLength(this.#bufferedChunks);
+    return countBytes(this.#bufferedChunks);
   }
 
   async next(): Promise<Uint8Array | null> {
@@ -127,7 +128,7 @@ export class LongRangeResponse implements LongResponse {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    totalBufferedBytes -= totalLength(this.#bufferedChunks);
+    totalBufferedBytes -= countBytes(this.#bufferedChunks);
     this.#bufferedChunks.length = 0;
     this.#closeRange();
   }
@@ -137,10 +138,6 @@ export class LongRangeResponse implements LongResponse {
     this.#range?.close();
     this.#range = null;
   }
-}
-
-function totalLength(chunks: readonly Uint8Array[]): number {
-  return chunks.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** Throws if a slow client has kept a view of the store open for too long. */

@@ -1,6 +1,6 @@
 /** Serves the registers as JSON (docs/reference/registers-api.md, "Over HTTP"). */
 import { ANYTHING, createValidator, fields as objectWithFields, type Validator } from '../../base/arguments.ts';
-import { RegisterError, type RegisterErrorCode } from '../../registers/error.ts';
+import { invalidRequest, RegisterError, type RegisterErrorCode } from '../../registers/error.ts';
 import type { RegistersClient, RegisterWriteResult } from '../../registers/registers-client.ts';
 import type { Store } from '../../store/store.ts';
 import { existsInKvStore } from '../registers/other-keyspace.ts';
@@ -99,7 +99,7 @@ async function executeRequest(
   store: Store,
 ): Promise<object> {
   const problem = BODY_VALIDATORS[path.slice(path.lastIndexOf('/') + 1)]?.(fields, 'body') ?? null;
-  if (problem !== null) throw invalidRequestError(problem);
+  if (problem !== null) throw invalidRequest(problem);
   // The register replica validates the combination of options.
   const options = { ...parseOptions(fields), signal } as object;
   if (path.endsWith('/range')) {
@@ -142,7 +142,7 @@ function parseBody(json: string): Fields {
     const value: unknown = JSON.parse(json);
     if (typeof value === 'object' && value !== null) return value as Fields;
   } catch {}
-  throw invalidRequestError('the body is not a JSON object');
+  throw invalidRequest('the body is not a JSON object');
 }
 
 function parseOptions(fields: Fields): object {
@@ -159,16 +159,16 @@ function decodeBase64Field(name: string, value: unknown): object {
 function requireString(fields: Fields, name: string): string {
   const value = fields[name];
   if (typeof value === 'string') return value;
-  throw invalidRequestError(`${name} must be a string`);
+  throw invalidRequest(`${name} must be a string`);
 }
 
 function parseValue(fields: Fields): string | Uint8Array {
   const { value, valueBase64 } = fields;
   if (typeof value === 'string' && valueBase64 !== undefined)
-    throw invalidRequestError('give value or valueBase64, not both');
+    throw invalidRequest('give value or valueBase64, not both');
   if (typeof value === 'string') return value;
   if (typeof valueBase64 === 'string') return new Uint8Array(Buffer.from(valueBase64, 'base64'));
-  throw invalidRequestError('value must be a string; for bytes, use valueBase64');
+  throw invalidRequest('value must be a string; for bytes, use valueBase64');
 }
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -188,8 +188,4 @@ function toTokenField(token: Uint8Array | null): object {
 
 function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('base64');
-}
-
-function invalidRequestError(message: string): RegisterError {
-  return new RegisterError('InvalidRequest', 'notApplied', { message });
 }

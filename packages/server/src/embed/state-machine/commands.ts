@@ -1,6 +1,6 @@
 /** Encodes commands for the log. A command that would fail on every member is rejected here, before it is committed. */
 import { utf8 } from '@polder/core/internal';
-import { OperationError } from '../../base/errors.ts';
+import { asError, OperationError } from '../../base/errors.ts';
 import { encodePlain, unwrapPlain } from '../sessions/envelope.ts';
 import { ignoreRejection } from './callbacks.ts';
 import { commandCodec } from './codec/codec.ts';
@@ -45,7 +45,7 @@ function runCheck<Command>(command: Command, check: (command: Command) => unknow
   try {
     returnValue = ignoreRejection(check(command));
   } catch (cause) {
-    throw new OperationError('CommandRefused', 'notApplied', `The command was rejected: ${errorMessage(cause)}`, {
+    throw new OperationError('CommandRefused', 'notApplied', `The command was rejected: ${asError(cause).message}`, {
       cause,
     });
   }
@@ -62,7 +62,7 @@ function encodeAndVerify<Command>(command: Command, codec: ValueCodec<Command>):
     codec.decode(unwrapPlain(envelope));
     return envelope;
   } catch (cause) {
-    throw invalidCommandError(`the codec failed to encode and decode it: ${errorMessage(cause)}`, cause);
+    throw invalidCommandError(`the codec failed to encode and decode it: ${asError(cause).message}`, cause);
   }
 }
 
@@ -72,7 +72,7 @@ function encodeJsonCommand(command: unknown, isCommandRequired: boolean): Uint8A
   try {
     json = JSON.stringify(command);
   } catch (cause) {
-    throw invalidCommandError(errorMessage(cause), cause);
+    throw invalidCommandError(asError(cause).message, cause);
   }
   const loss = describeLossyValue(command, 'it');
   if (loss !== null) throw invalidCommandError(loss);
@@ -107,8 +107,4 @@ function invalidCommandError(reason: string, cause?: unknown): OperationError {
   const summary = 'The command cannot be serialized, so nothing was changed';
   const message = `${summary}: ${reason}. Use other values, or set codecs.command.`;
   return new OperationError('InvalidCommand', 'notApplied', message, cause === undefined ? undefined : { cause });
-}
-
-function errorMessage(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -10,6 +10,7 @@
  */
 import { type DriverStatus, isUnclaimed, PolderError } from '@polder/core/internal';
 import { type Cancel, type Clock } from '../../base/clock.ts';
+import { asError } from '../../base/errors.ts';
 import type { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import { HANDSHAKE_TIMEOUT_MS } from '../../transport/connection.ts';
@@ -98,7 +99,7 @@ export class MembershipReconciler {
     try {
       await this.#runStep((signal) => perform(request, signal));
     } catch (error) {
-      logger.warn({}, `cannot update this member's client address in the configuration: ${errorMessage(error)}`);
+      logger.warn({}, `cannot update this member's client address in the configuration: ${asError(error).message}`);
     }
   }
 
@@ -125,7 +126,7 @@ export class MembershipReconciler {
       await this.#runStep((signal) => perform({ type: 'readdress', member, ...actual, client }, signal));
       logger.info({}, `updated this member's peer address to ${actual.host}:${actual.port}`);
     } catch (error) {
-      logger.warn({}, `cannot update this member's peer address in the configuration: ${errorMessage(error)}`);
+      logger.warn({}, `cannot update this member's peer address in the configuration: ${asError(error).message}`);
     }
   }
 
@@ -137,7 +138,7 @@ export class MembershipReconciler {
       await this.#runStep((signal) => claim(slot, hello, signal));
       logger.info({ peer: id }, `${hello.about.name} has started and claimed the slot reserved for member ${id}`);
     } catch (error) {
-      const reason = errorMessage(error);
+      const reason = asError(error).message;
       // This is expected while the process for the slot has not started.
       const isNotStarted = error instanceof PolderError && error.code === 'NotReachable';
       if (!isNotStarted && this.#lastLoggedBySlot.get(id) !== reason)
@@ -161,8 +162,4 @@ export class MembershipReconciler {
 
 function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || host.startsWith('127.');
-}
-
-function errorMessage(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

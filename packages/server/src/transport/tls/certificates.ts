@@ -6,7 +6,7 @@ import type { ClientCredentials } from '@polder/client/internal/grpc/client';
 import { PolderError } from '@polder/core/internal';
 import { toOpenSslCiphers } from './cipher-suites.ts';
 import { loadNodeTls } from './node-tls.ts';
-import { Revocations } from './revocations.ts';
+import { invalidCertificateError, Revocations } from './revocations.ts';
 
 /** Paths of PEM files. They are read for each new connection, so replaced files take effect without a restart. */
 export interface TlsFiles {
@@ -82,15 +82,17 @@ export class Certificates {
     this.ciphers = files.cipherSuites === undefined ? {} : { ciphers: toOpenSslCiphers(files.cipherSuites) };
     this.usesCommonNameAsUser = 'clientCertAuth' in files && files.clientCertAuth === true;
     if (this.usesCommonNameAsUser && files.trustedCaFile === undefined) {
-      throw invalidCertificate(
+      throw invalidCertificateError(
         'clientCertAuth needs a trustedCaFile: without one, clients are not asked for a certificate',
       );
     }
     if (files.allowedHostname !== undefined && files.trustedCaFile === undefined) {
-      throw invalidCertificate('allowedHostname needs a trustedCaFile: without one, no certificates are requested');
+      throw invalidCertificateError(
+        'allowedHostname needs a trustedCaFile: without one, no certificates are requested',
+      );
     }
     if (files.allowedHostname !== undefined && this.#files.allowedCn !== undefined) {
-      throw invalidCertificate('allowedCn and allowedHostname are mutually exclusive: use one of them');
+      throw invalidCertificateError('allowedCn and allowedHostname are mutually exclusive: use one of them');
     }
     this.logger = logger;
     this.#current = readCredentials(files);
@@ -104,7 +106,7 @@ export class Certificates {
     const { ca } = this.#current;
     if (crlFile === undefined) return null;
     if (ca === undefined)
-      throw invalidCertificate('crlFile needs a trustedCaFile: without one, no certificates are requested');
+      throw invalidCertificateError('crlFile needs a trustedCaFile: without one, no certificates are requested');
     return new Revocations(crlFile, ca, this.logger);
   }
 
@@ -187,7 +189,7 @@ function readPemFile(path: string, description: string): string {
     return readFileSync(path, 'utf8');
   } catch (cause) {
     const { code = 'unreadable' } = cause as NodeJS.ErrnoException;
-    throw invalidCertificate(
+    throw invalidCertificateError(
       `cannot read ${description} ${path} (${code}): specify a PEM file that this process can read`,
       cause,
     );
@@ -207,7 +209,9 @@ function validateCredentials(
   const privateKey = parseOrThrow(keyFile, 'a private key without a passphrase', () => createPrivateKey(key));
   if (ca !== undefined) parseOrThrow(trustedCaFile, 'a certificate', () => new X509Certificate(ca));
   if (!certificate.checkPrivateKey(privateKey)) {
-    throw invalidCertificate(`the key ${keyFile} does not belong to the certificate ${certFile}: use a matching pair`);
+    throw invalidCertificateError(
+      `the key ${keyFile} does not belong to the certificate ${certFile}: use a matching pair`,
+    );
   }
   parseOrThrow(certFile, 'a certificate that can be used', () =>
     loadNodeTls().createSecureContext({ cert, key, ...(ca === undefined ? {} : { ca }) }),
@@ -219,13 +223,9 @@ function parseOrThrow<T>(path: string, description: string, parse: () => T): T {
     return parse();
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    throw invalidCertificate(
+    throw invalidCertificateError(
       `${path} does not hold ${description} in PEM (${reason}): provide a valid PEM file`,
       cause,
     );
   }
-}
-
-function invalidCertificate(message: string, cause?: unknown): PolderError {
-  return new PolderError('InvalidCertificate', message, cause === undefined ? undefined : { cause });
 }

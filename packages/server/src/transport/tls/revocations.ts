@@ -150,6 +150,6 @@ function parseCertificate(pem: string): X509Certificate {
   }
 }
 
-function invalidCertificateError(message: string, cause?: unknown): PolderError {
+export function invalidCertificateError(message: string, cause?: unknown): PolderError {
   return new PolderError('InvalidCertificate', message, cause === undefined ? undefined : { cause });
 }

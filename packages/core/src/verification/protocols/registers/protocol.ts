@@ -1,7 +1,7 @@
 /** Simulates the leaderless registers with the production code. */
 
 import { assert } from '../../../base/assert.ts';
-import { ByteReader, type ByteWriter, equalBytes, text } from '../../../base/bytes.ts';
+import { arePresentAndEqual, ByteReader, type ByteWriter, text } from '../../../base/bytes.ts';
 import type { RegisterOutcome, RegisterRequest } from '../../../registers/index.ts';
 import { REGISTER_MESSAGE_TYPES, type RegisterMessage, readRegisterMessage } from '../../../registers/message.ts';
 import { isWrite } from '../../../registers/request.ts';
@@ -141,7 +141,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     for (const other of others) {
       if (first.vector.compare(other.vector) !== 'equal')
         return `members ${first.member} and ${other.member} have not seen the same writes`;
-      if (!areEqual(stateOf(first.member), stateOf(other.member)))
+      if (!arePresentAndEqual(stateOf(first.member), stateOf(other.member)))
         return `members ${first.member} and ${other.member} differ`;
     }
     // A member that has stopped for good may be the only holder of the last writes that it acknowledged.
@@ -183,10 +183,6 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     this.#agreedMembers.load(reader);
     this.#recoveringMembers = new Set(JSON.parse(reader.string()));
   }
-}
-
-function areEqual(a: Uint8Array | null, b: Uint8Array | null): boolean {
-  return a !== null && b !== null && equalBytes(a, b);
 }
 
 /** Converts an outcome for simulated clients: the value as a number, and the session token in hex. */

@@ -20,6 +20,7 @@ import {
   RevisionChecker,
   type RevisionCheckerState,
 } from '../../checkers/revisions/reported-revisions.ts';
+import { byteKey } from '../../explore/interned.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 
 /**
@@ -127,7 +128,7 @@ export class WatchHistory extends SerializableState {
       return this.#checker.add({ type: 'compacted', watch, from: notification.from });
     const changes = notification.events.map((event) => {
       const { revision, key } = event;
-      return { revision, key: keyToString(key), value: event.type === 'put' ? hashValue(event.kv.value) : null };
+      return { revision, key: byteKey(key), value: event.type === 'put' ? hashValue(event.kv.value) : null };
     });
     const futureChange = changes.find(({ revision }) => revision > this.#checker.watchedRevision);
     if (futureChange !== undefined)
@@ -150,7 +151,7 @@ export class WatchHistory extends SerializableState {
       if (found?.modRevision === modRevision && equalBytes(found.value ?? EMPTY_BYTES, value)) continue;
       this.#reportViolation(
         'Integrity',
-        `a client got a value of "${keyToString(key)}" that was not written at revision ${modRevision}`,
+        `a client got a value of "${byteKey(key)}" that was not written at revision ${modRevision}`,
       );
     }
   }
@@ -198,9 +199,9 @@ function changesBetween(before: readonly Version[], after: readonly Version[], r
       old === current ? 0 : old === undefined ? 1 : current === undefined ? -1 : compareBytes(old.key, current.key);
     if (order <= 0) i++;
     if (order >= 0) j++;
-    if (order < 0) changes.push({ revision, key: keyToString((old as Version).key), value: null });
+    if (order < 0) changes.push({ revision, key: byteKey((old as Version).key), value: null });
     else if (current !== old && current?.modRevision === revision)
-      changes.push({ revision, key: keyToString(current.key), value: hashValue(current.value) });
+      changes.push({ revision, key: byteKey(current.key), value: hashValue(current.value) });
   }
   return changes;
 }
@@ -322,16 +323,7 @@ function getNames(member: number): (typeof NAMES)[number] {
   return NAMES[member];
 }
 
-/**
- * Converts a key to a string with one character per byte, because a key from a damaged frame need not be valid UTF-8.
- */
-function keyToString(key: Uint8Array): string {
-  let name = '';
-  for (let i = 0; i < key.length; i++) name += String.fromCharCode(key[i] as number);
-  return name;
-}
-
-/** Inverts `keyToString`, and appends `zeros` zero bytes. */
+/** Inverts `byteKey`, and appends `zeros` zero bytes. */
 function stringToKey(name: string, zeros: number): Uint8Array {
   const bytes = new Uint8Array(name.length + zeros);
   for (let i = 0; i < name.length; i++) bytes[i] = name.charCodeAt(i);

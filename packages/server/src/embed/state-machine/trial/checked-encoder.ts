@@ -3,6 +3,7 @@
  * restored on trial, into a machine of its own.
  */
 import { getHeapStatistics } from 'node:v8';
+import { countBytes } from '../../../base/count-bytes.ts';
 import { asError } from '../../../base/errors.ts';
 import { isHeapAbove } from '../../../base/heap-budget.ts';
 import { requireFinished, requireSync } from '../callbacks.ts';
@@ -161,10 +162,6 @@ function* takeBytes(candidate: Candidate): Steps<Uint8Array[]> {
   }
   candidate.output = chunks;
   return chunks;
-}
-
-function countBytes(chunks: readonly Uint8Array[]): number {
-  return chunks.reduce((sum, { length }) => sum + length, 0);
 }
 
 export function hasRoomForCopy(chunks: readonly Uint8Array[]): boolean {
