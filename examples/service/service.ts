@@ -1,7 +1,7 @@
 /** A box office that sells 100 seats. Three of these processes are the whole deployment. */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
-import { ClientError, inProcess, type Job, type ScheduledRun } from '@polder/client';
+import { ClientError, inProcess, type Job, type ScheduledRun, type Value } from '@polder/client';
 import { startMember } from '@polder/server';
 
 const SEATS = 100;
@@ -15,10 +15,17 @@ const members = PEERS.split(',').map((address, index) => {
 const member = await startMember({ cluster: CLUSTER, name: `m${MEMBER}`, members, dataDirectory: DATA });
 const store = inProcess(member);
 const purchases = store.queue<null>('purchases');
-const flags = await store.value('flags', {
-  initial: { isOpen: true },
-  parse: (json) => ({ isOpen: Object(json).isOpen === true }),
-});
+const flags = await openFlags();
+
+/** This is the first read, so it waits until two of the three processes run. */
+async function openFlags(): Promise<Value<{ isOpen: boolean }>> {
+  const parse = (json: unknown) => ({ isOpen: Object(json).isOpen === true });
+  return store.value('flags', { initial: { isOpen: true }, parse }).catch((error: unknown) => {
+    if (!(error instanceof ClientError && ['Timeout', 'NoLeader'].includes(error.code))) throw error;
+    console.error('There is no majority yet.');
+    return openFlags();
+  });
+}
 
 async function buy(id: string): Promise<[number, string]> {
   if (!flags.value.isOpen) return [403, 'The box office is closed.'];
