@@ -16,8 +16,8 @@ const PATIENCE = { timeoutMs: 90_000 };
 
 async function startBoxOffice() {
   const members = await loopbackMembers(4);
-  const [paymentsPort = 0, ...ports] = members.map(({ clientPort = 0 }) => clientPort);
-  const peerPorts = members.slice(1).map(({ peerPort = 0 }) => peerPort);
+  const [paymentsPort = 0, ...ports] = members.map(({ clientPort }) => clientPort);
+  const peerPorts = members.slice(1).map(({ peerPort }) => peerPort);
   const layout = { directory: temporaryDirectory(), paymentsPort, ports, peerPorts };
   const payments = startPayments(layout);
   const instances = ports.map((_, index) => startInstance(layout, index));

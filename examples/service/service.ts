@@ -1,6 +1,6 @@
 /** A box office that sells 100 seats. Three of these processes are the whole deployment. */
 import { once } from 'node:events';
-import { createServer, type IncomingMessage } from 'node:http';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { ClientError, inProcess, type Job, type ScheduledRun, type Value } from '@polder/client';
 import { startMember } from '@polder/server';
 
@@ -100,7 +100,8 @@ async function route({ method, url = '' }: IncomingMessage): Promise<[status: nu
 }
 
 const stop = new AbortController();
-const server = createServer(async (request, response) => {
+
+async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
   const [status, body] = await route(request).catch((error: unknown): [number, string] => {
     if (error instanceof ClientError && error.retryAfterMs !== undefined) {
       response.setHeader('retry-after', Math.ceil(error.retryAfterMs / 1_000));
@@ -112,7 +113,9 @@ const server = createServer(async (request, response) => {
   // A connection that a caller keeps busy would hold the server open for ever.
   if (stop.signal.aborted) response.setHeader('connection', 'close');
   response.writeHead(status, { 'content-type': 'text/plain' }).end(body);
-});
+}
+
+const server = createServer((request, response) => void answer(request, response));
 await once(server.listen(Number(PORT), HOST), 'listening');
 console.log(`m${MEMBER} listens on http://${HOST}:${PORT}`);
 

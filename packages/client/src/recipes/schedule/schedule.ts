@@ -233,14 +233,14 @@ class ScheduleRunner {
   #install(term: Ownership, lastRunMs: number | null, details: ScheduleDetails | null): Promise<boolean> {
     const nowMs = this.#context.clock.wallMs();
     if (lastRunMs === null) return this.#writeState(term, nowMs, details ?? {});
-    const { findSharedDueMs, msUntilNextRun } = this.#timetable;
+    const { findSharedDueMs, runsEach } = this.#timetable;
     if (details === null || lastRunMs === UNFINISHED) return this.#writeState(term, lastRunMs, details ?? {});
     if (findSharedDueMs === undefined) {
       // A shorter interval has not missed the runs that it would have had under the longer one.
-      const isShortened = this.#timetable.runsEach && !(lastRunMs + Number(details.definition) <= nowMs);
+      const isShortened = runsEach && !(lastRunMs + Number(details.definition) <= nowMs);
       return this.#writeState(
         term,
-        isShortened ? Math.max(lastRunMs, nowMs - msUntilNextRun(nowMs)) : lastRunMs,
+        isShortened ? Math.max(lastRunMs, nowMs - this.#timetable.msUntilNextRun(nowMs)) : lastRunMs,
         details,
       );
     }

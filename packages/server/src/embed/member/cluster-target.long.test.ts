@@ -45,9 +45,9 @@ test('a client without a name leaves a member that fails or is cut off, with its
 
 test('a class has its version, and its client without a name waits for the next leader', async () => {
   const stateMachine = () => ({
-    apply: (_: number, { version = 0 }: { version?: number }) => version,
+    apply: (_command: number, { version = 0 }: { version?: number }) => version,
     snapshot: () => 0,
-    restore: (_: number) => undefined,
+    restore: () => undefined,
     view: () => 0,
   });
   await using cluster = await startCluster({ stateMachine, version: 2 });

@@ -9,7 +9,12 @@ import { readSection } from '../../storage/backup/backup.ts';
 import { startReplicated } from '../state-machine/replicated.ts';
 import { startMember } from './member.ts';
 
-const stateMachine = () => ({ apply: (_: number) => 0, snapshot: () => 0, restore: () => undefined, view: () => 0 });
+const stateMachine = () => ({
+  apply: (command: number) => command,
+  snapshot: () => 0,
+  restore: () => undefined,
+  view: () => 0,
+});
 
 test('a store and a class share one page of metrics, on which no series repeats', async () => {
   await using store = await startMember();
