@@ -48,13 +48,15 @@ test.each(MINUTELY)('%o makes up for 1,000 ticks, and reports the rest', async (
   await clock.sleep(1_500 * MINUTE);
   await runFor(3 * MINUTE, times);
   expect(getGaps().findIndex((gap) => gap !== 1)).toBe(earlierCount + 1_000);
+  expect(getGaps().every(Number.isInteger)).toBe(true);
   expect(getGaps().at(-1)).toBe(1);
   expect(errors).toMatchObject([{ code: 'TooLarge', message: expect.stringContaining('were skipped') }]);
 });
 
-test('a shortened interval does not make up for ticks that were never due', async () => {
-  const { runFor, getGaps } = startSchedules();
-  await runFor(50 * MINUTE, { every: '1h' });
-  await runFor(2.5 * MINUTE, { every: '1m' });
-  expect(getGaps().map(Math.round)).toEqual([50, 1, 1]);
+test('an interval that replaces a pattern makes up for the time since the last run', async () => {
+  const { clock, runFor, getGaps } = startSchedules();
+  await runFor(2.5 * MINUTE, { cron: '* * * * *' });
+  await clock.sleep(5 * MINUTE);
+  await runFor(MINUTE, { every: '1m' });
+  expect(getGaps()).toEqual([1, 1, 1, 1, 1, 1, 1]);
 });

@@ -93,6 +93,7 @@ export interface Timetable {
   readonly definition: string;
   /** Whether every due time gets its own run. The last run is then stored with its due time instead of its start. */
   readonly runsEach: boolean;
+  readonly everyMs?: number;
   /** Whether a new schedule runs immediately. */
   readonly startsImmediately: boolean;
   /** Given the start of the last run, waits until the next run is due, and resolves with its due time. */
@@ -119,6 +120,7 @@ async function createTimetable({ every, cron, timeZone, missed }: Options): Prom
   return {
     definition: String(everyMs),
     runsEach,
+    everyMs,
     startsImmediately: true,
     waitUntilDue: async (lastRunMs, clock, signal) => {
       // The previous leader's clock may have been ahead. A small difference must not shift fixed due times.
@@ -220,9 +222,10 @@ class ScheduleRunner {
   }
 
   async #skipMissedRuns(term: Ownership, fromMs: number, signal: AbortSignal): Promise<void> {
-    const { sinceMs } = this.#catchUp;
-    if (!(await this.#writeState(term, sinceMs, {}))) return this.#waitAfterLostTerm(signal);
-    const message = `Over ${MAX_MISSED_RUNS} runs were missed. Those due from ${fromMs} to ${sinceMs} were skipped. Do their work another way.`;
+    const { everyMs = 1 } = this.#timetable;
+    const toMs = this.#catchUp.sinceMs - ((this.#catchUp.sinceMs - fromMs) % everyMs);
+    if (!(await this.#writeState(term, toMs, {}))) return this.#waitAfterLostTerm(signal);
+    const message = `Over ${MAX_MISSED_RUNS} runs were missed. Those with a dueMs from ${fromMs} to ${toMs} were skipped. Do their work another way.`;
     this.#report(new SkippedRunsError('TooLarge', 'notApplied', message));
   }
 
@@ -233,17 +236,9 @@ class ScheduleRunner {
   #install(term: Ownership, lastRunMs: number | null, details: ScheduleDetails | null): Promise<boolean> {
     const nowMs = this.#context.clock.wallMs();
     if (lastRunMs === null) return this.#writeState(term, nowMs, details ?? {});
-    const { findSharedDueMs, runsEach } = this.#timetable;
-    if (details === null || lastRunMs === UNFINISHED) return this.#writeState(term, lastRunMs, details ?? {});
-    if (findSharedDueMs === undefined) {
-      // A shorter interval has not missed the runs that it would have had under the longer one.
-      const isShortened = runsEach && !(lastRunMs + Number(details.definition) <= nowMs);
-      return this.#writeState(
-        term,
-        isShortened ? Math.max(lastRunMs, nowMs - this.#timetable.msUntilNextRun(nowMs)) : lastRunMs,
-        details,
-      );
-    }
+    const { findSharedDueMs } = this.#timetable;
+    if (findSharedDueMs === undefined || details === null || lastRunMs === UNFINISHED)
+      return this.#writeState(term, lastRunMs, details ?? {});
     const dueMs = findSharedDueMs(details.definition, lastRunMs, nowMs);
     if (dueMs !== null) return this.#writeState(term, UNFINISHED, { dueMs });
     // Moving the last run back to a clock that is behind would repeat that run.
