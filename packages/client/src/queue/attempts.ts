@@ -186,6 +186,7 @@ export class AttemptRunner<T> {
         return del(`${keys.payloads}${entry.job}`);
       },
       postpone: (duration) => {
+        running.steps?.checkMayPostpone();
         running.postponedMs = toMilliseconds(duration, 'The argument of postpone');
       },
       step: (name, run) => getSteps().step(name, run) as Promise<never>,

@@ -103,7 +103,7 @@ export class StepLog {
     const job = this.#job;
     if (!this.isStored) return job;
     const bytes = job.storedPayload.bytes.length + JSON.stringify(this.#stored).length;
-    return { ...job, entry: { ...job.entry, hasSteps: true, bytes }, payload: { ...job.payload, trace: this.#stored } };
+    return { ...job, entry: { ...job.entry, bytes }, payload: { ...job.payload, trace: this.#stored } };
   }
 
   /** Afterwards the payload has these steps, and a higher version than before the call. */

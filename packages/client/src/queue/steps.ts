@@ -46,6 +46,12 @@ export class Steps {
     return this.#track(name, run, () => this.log.commit(name, (t) => this.#call(name, () => run(t)), this.#signal));
   }
 
+  /** A step that returns after `postpone` would be stored as finished, although it has put its work off. */
+  checkMayPostpone(): void {
+    if (this.#running.size === 0) return;
+    throw misuseError('postpone was called while a step runs. Throw to repeat a step, or postpone after it has ended.');
+  }
+
   /** Waits for the steps that the handler has left running. Rejects if the handler or a step has failed. */
   async finish(handlerResult: PromiseSettledResult<unknown>): Promise<void> {
     const failure = this.#failure;
@@ -83,7 +89,8 @@ export class Steps {
       if (this.#knownNames.add(name).size > MAX_STEPS)
         throw misuseError(`A job may have at most ${MAX_STEPS} steps. Add a job for each item instead.`);
       // The origin is stored before the first function runs, so that the idempotency keys survive `retry`.
-      if (!this.log.isStored) await this.log.save([]);
+      // Either way the function starts later, when `#running` has this step.
+      await (this.log.isStored ? Promise.resolve() : this.log.save([]));
       this.#checkMayStart();
       await this.#observe(name, execute);
     }

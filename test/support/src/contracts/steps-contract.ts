@@ -73,6 +73,17 @@ function replayContract(it: Test): void {
 }
 
 function failureContract(it: Test): void {
+  it('Q14: a step that postpones its job is not stored as finished', async (context) => {
+    const store = await context.open();
+    await store.queue('mail').add(1, { id: 'A' });
+    const end = await runOnce(context, store, async (job) => {
+      await job.step('first', () => 1);
+      await job.step('charge', () => job.postpone(50));
+    });
+    expect(end).toMatchObject({ outcome: 'failed', error: { code: 'Misused' } });
+    expect((await store.queue('mail').get('A'))?.steps).toEqual([{ name: 'first', value: 1 }]);
+  });
+
   it('Q14: a step that throws fails the attempt although the handler catches it, and says so', async (context) => {
     const store = await context.open();
     await store.queue('mail').add(0, { id: 'A' });

@@ -113,3 +113,23 @@ test.runIf(isInHistory(LATEST_RELEASE)).each(seeds)(
     expect(entries.filter(({ lease }) => !lease).map(({ key }) => key)).toEqual([]);
   },
 );
+
+test.runIf(isInHistory(LATEST_RELEASE))(
+  'a begun job that the release retries keeps its steps, and stays (Q15)',
+  async () => {
+    const versions = [await loadRelease(), current];
+    const clock = new VirtualClock();
+    onTestFinished(() => clock.stop());
+    const server = new VirtualServer(clock);
+    const [old, queue] = versions.map((version) =>
+      version.withRecipes(version.embeddedStore(server.connect(), { clock }), clock).queue('q'),
+    );
+    await queue?.add(1, { id: 'A' });
+    const stop = new AbortController();
+    const handler = (job: Job<unknown>) => job.step('charge', () => 1).then(() => Promise.reject(new Error('closed')));
+    await queue?.work(handler, { attempts: 1, signal: stop.signal, onEnd: () => stop.abort() });
+    await old?.retry('A');
+    expect(await queue?.cancelAll()).toBe(0);
+    expect((await queue?.get('A'))?.steps).toEqual([{ name: 'charge', value: 1 }]);
+  },
+);
