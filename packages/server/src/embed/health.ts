@@ -67,11 +67,13 @@ type AnyHost = Pick<
 export class HealthMonitor {
   readonly #host: AnyHost;
   #isProbing = false;
+  #isClosed = false;
   /** Start time of the last successful linearizable read. */
   #lastConfirmedAtMs: number | null = null;
 
   constructor(host: AnyHost) {
     this.#host = host;
+    host.onClose(async () => void (this.#isClosed = true));
   }
 
   health(): Health {
@@ -81,7 +83,7 @@ export class HealthMonitor {
     const files = listFiles(options.dataDirectory);
     const snapshots = files.filter(({ name }) => /^snapshot-\d+$/.test(name));
     return {
-      hasLeader: leader !== 0,
+      hasLeader: leader !== 0 && !this.#isClosed,
       isDiskStalled,
       isRepairing,
       localReadAgeMs: this.#lastConfirmedAtMs === null ? null : performance.now() - this.#lastConfirmedAtMs,

@@ -27,6 +27,8 @@ test('a store and a class share one page of metrics, on which no series repeats'
   expect(page).toContain('polder_has_leader{cluster="c"} 1\n');
   expect(store.health()).toMatchObject({ hasLeader: true, peers: [] });
   expect(() => store.metrics({ labels: { 'a b': '' } })).toThrow(/labels/);
+  await store.close();
+  expect(store.health().hasLeader).toBe(false);
 });
 
 test('the backup of a store without a client port has its keys and its registers', async () => {
