@@ -141,6 +141,11 @@ export class ModelJob {
     this.maxDueMs = this.minDueMs;
   }
 
+  /** `discard` frees a job's id, so another `add` with that id, or the repetition of an unanswered one, stores it anew. */
+  get mayBeAddedAgain(): boolean {
+    return this.hasDuplicate || this.addResolvedAt === null;
+  }
+
   get name(): string {
     return `job ${this.serial}${this.group === null ? '' : ` of ${JSON.stringify(this.group.key.slice(-20))}`}`;
   }

@@ -131,7 +131,7 @@ export class Operator {
     // The specification leaves open whether `olderThan` selects a job of exactly that age.
     if (failed.some(({ failedMs }) => failedMs === observer.clock.wallMs() - (olderThan ?? 0))) return;
     const jobs = failed.filter(isOldEnough).map((entry) => this.#model.identifyJob(entry));
-    if (jobs.some((job) => job.hasDuplicate || job.idReservedFor === 'replace')) return;
+    if (jobs.some((job) => job.mayBeAddedAgain || job.idReservedFor === 'replace')) return;
     for (const job of jobs) {
       simulation.log(`${call} covers ${job.name}`, job);
       job.idReservedFor = 'operator';
@@ -145,7 +145,7 @@ export class Operator {
   }
 
   async #discard(target: Target): Promise<void> {
-    if (target.job.hasDuplicate) return;
+    if (target.job.mayBeAddedAgain) return;
     target.job.mayBeDiscarded = true;
     await this.#remove(target, 'discard', ['failed'], () => target.process.queue.discard(target.id));
   }
