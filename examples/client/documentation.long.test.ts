@@ -25,7 +25,7 @@ const parseLimits = (json: unknown) => json as { perSecond: number };
 const until = (signal: AbortSignal) => new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve()));
 const uploadIndex = async ({ fence }: { signal: AbortSignal; fence: number }) => console.log('fence', fence > 0);
 const runCron = async (signal: AbortSignal) => { console.log('leads'); await until(signal); };
-const chargeCard = async ({ order }: { order: string }, _: object) => console.log('charged', order);
+const chargeCard = async ({ order }: { order?: string; cents?: number }, _: object) => (console.log('charged', order), true);
 
 async function start(options: MemberOptions) {
   await startMember(options);
@@ -76,10 +76,13 @@ it('the samples in the guides to the store, locks and services compile and behav
     code
       .replace(/\['10\.0\.0\.1:2379'.*?\]/, 'endpoints')
       .replace("'http://10.0.0.1:2379'", "'http://' + endpoints[0]")
+      .replace('instanceof ClientError) ||', 'instanceof PermitError) ||')
       .replace('await using store', 'await using mine'),
   );
-  expect(samples).toHaveLength(14);
-  const prelude = `requests++; const [clusterA, clusterB] = [${await buildClusterExpression('a')}, ${await buildClusterExpression('b')}];`;
+  expect(samples).toHaveLength(15);
+  const prelude = `import { ClientError as PermitError } from '@polder/client';
+requests++; const tenant = 'ann'; declare const response: import('node:http').ServerResponse;
+const [clusterA, clusterB] = [${await buildClusterExpression('a')}, ${await buildClusterExpression('b')}];`;
   const outputLines = await runWithStore('client', prelude, samples);
   for (const line of ['nothing yet', 'fence true', 'leads', '100', 'changed 200', '200', 'null'])
     expect(outputLines).toContain(line);
@@ -87,9 +90,17 @@ it('the samples in the guides to the store, locks and services compile and behav
 });
 
 it('the samples for queues and schedules compile and behave as documented', async () => {
-  // The second sample has its own test, outbox.long.test.ts.
-  const [jobsSample = '', , rateLimitSample = '', renderSample, poolSample, scheduleSample = '', ...others] =
-    await readSamples('guides/queues', 'guides/schedules');
+  // The third sample has its own test, outbox.long.test.ts.
+  const [
+    stepsSample,
+    jobsSample = '',
+    ,
+    rateLimitSample = '',
+    renderSample,
+    poolSample,
+    scheduleSample = '',
+    ...others
+  ] = await readSamples('guides/queues', 'guides/schedules');
   const [pageSample = '', metricsSample = '', ...rest] = await readSamples('operations/queue-page');
   expect([...others, ...rest]).toEqual([]);
   const port = await freePort();
@@ -103,6 +114,8 @@ const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/ad
     'queues',
     prelude,
     [
+      `await store.queue('orders').add({ cents: 5 }, { id: 'B-1' });\n${stepsSample}`,
+      "console.log('saga', (await store.get('orders/B-1')).entry?.text);",
       jobsSample,
       "console.log('order', (await store.get('orders/A-17')).entry?.text);",
       `await store.queue('reports').add({ pages: 2 }, { id: 'r' });\n${poolSample}`,
@@ -117,6 +130,7 @@ const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/ad
   );
   for (const line of [
     'charged A-17',
+    'saga paid',
     'order paid',
     'page page ',
     'leads',
