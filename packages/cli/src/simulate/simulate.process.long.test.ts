@@ -52,7 +52,7 @@ beforeAll(() => {
   );
   writeFileSync(
     join(directory, 'endless.mjs'),
-    `${MODULE_HEADER.trim().split('\n')[1]?.replace('generalRaft, raftSteady, Scenario', 'directWorkload, participants, scenario')}
+    `import { directWorkload, participants, scenario } from ${quotedModuleUrl('@polder/core/simulation')};
 class Spinning {
   state = {};
   onStart() {}

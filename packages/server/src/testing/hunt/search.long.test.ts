@@ -96,7 +96,7 @@ const aimedAt = (incident, config) => (bug) =>
   });
 
 test.each([
-  ['takes any notice for its admission', aimedAt(['log']), 1, 'Liveness'],
+  ['takes any notice for its admission', aimedAt(['log']), 9, 'One directory per id'],
   ['keeps its damaged files', aimedAt(['log']), 1, 'No stop'],
   ['takes a missing hash for 0', aimedAt(['outage'], { outage: 'on a stalled disk' }), 2, 'No false alarm'],
   ['takes silence for agreement', createDivergedMember, 1, 'Different data never agree'],

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { generalRaft } from '../../protocols/raft/searches.ts';
 
 it('a new process gives the same hashes for the same seed (D2)', () => {
-  const entry = fileURLToPath(new URL('../../index.ts', import.meta.url));
+  const entry = fileURLToPath(new URL('../../protocols/raft/searches.ts', import.meta.url));
   const program = `
     import { generalRaft } from ${JSON.stringify(entry)};
     process.stdout.write(generalRaft().record(12).hashes.join(' '));
