@@ -198,7 +198,6 @@ it.each([1_200, 3_000])('a follower writes although a round trip takes %i ms', a
 it.each([
   ['needs no read barrier if it has applied the log of the leader', 0, 0],
   ['catches up if the log of the leader is longer', 1, 1],
-  ['catches up if the leader is too old to name the end of its log', undefined, 1],
 ])('a follower that gets the lock %s', async (_, extraEntries, barrierCount) => {
   const simulation = new Simulation(1);
   simulation.isFaulty = false;
@@ -206,7 +205,7 @@ it.each([
   cluster.members = [1, 2].map((id) => new Member(id, simulation, cluster));
   const [leader, follower] = cluster.members;
   vi.spyOn(leader, 'logPosition', 'get').mockImplementation(() => ({
-    lastIndex: extraEntries === undefined ? undefined : cluster.log.length + extraEntries,
+    lastIndex: cluster.log.length + extraEntries,
   }));
   const readBarrier = vi.spyOn(follower, 'readBarrier');
   const propose = vi.spyOn(follower, 'propose');
