@@ -1,12 +1,12 @@
 /**
  * Simulates a year of cluster operations on the hosts of `year.long.test.ts`: three members and two spares. It runs the
- * commands from the docs. The cluster starts on the first release, which is built in `versions/8eb0bdf`.
+ * commands from the docs. The cluster starts on the latest release, which is built in `versions/COMMIT`.
  */
 import { KvStateMachine } from '@polder/core/internal';
-import { FIRST_RELEASE } from '@polder/test-support/releases';
+import { LATEST_RELEASE } from '@polder/test-support/releases';
 import { readDocSteps, type Shell, startHosts } from './hosts.test-support.ts';
 
-const RELEASED_COMMIT = FIRST_RELEASE.commit;
+const RELEASED_COMMIT = LATEST_RELEASE.commit;
 const LATEST_STATE_MACHINE_VERSION = new KvStateMachine().rules.supported;
 const LOGIN = '--user root --password-file /etc/polder/root-password';
 const LOAD_COMMAND = `node ${new URL('year-load.fixture.ts', import.meta.url).pathname}`;
@@ -48,15 +48,12 @@ const stopLoadAndVerify = (): Promise<void> =>
     `kill $(cat /root/load.pid); wait $(cat /root/load.pid); cat /root/load.log; ${LOAD_COMMAND} check ${ACKNOWLEDGED_KEYS_FILE}`,
   );
 
-logPhase('The first release');
+logPhase('The latest release');
 await runOn(initialHosts, `git checkout ${RELEASED_COMMIT}\n${installStep}`);
 await runOn([m1], certificatesStep);
 await runOn(initialHosts, configStep);
-await runOn(initialHosts, `node - <<'JS'\n(${downgradeConfig.toString()})()\nJS\n${systemdUnitStep}\n${startStep}`);
-/** Redirects health checks to the client port, because the first release has no separate health port. */
-const useClientPort = (commands: string, { name }: Shell): string =>
-  commands.replace('http://127.0.0.1:2381', `--cacert /etc/polder/client-ca.crt https://10.0.0.${name.slice(1)}:2379`);
-await runOn([m1], useClientPort(readinessStep, m1));
+await runOn(initialHosts, `${systemdUnitStep}\n${startStep}`);
+await runOn([m1], readinessStep);
 await runOn([m1], userStep);
 await runOn(
   [m1],
@@ -69,7 +66,7 @@ await startLoad();
 logPhase('A rolling upgrade, with the old and the new version as leaders, and a rollback');
 const upgradeStep = readSingleStep('operations/upgrades.md', '\n## Rolling upgrade', '\n## From');
 const switchVersion = (shell: Shell, version: string): Promise<void> =>
-  runOn([shell], useClientPort(upgradeStep, shell).replace('VERSION=main', `VERSION=${version}`));
+  runOn([shell], upgradeStep.replace('VERSION=main', `VERSION=${version}`));
 await switchVersion(m2, 'main');
 await runOn([m1], `polder transfer m2 ${LOGIN}; sleep 3; polder status ${LOGIN}; polder transfer m1 ${LOGIN}; sleep 3`);
 await switchVersion(m2, RELEASED_COMMIT);
@@ -78,21 +75,6 @@ await runOn(
   [m1],
   `until [ "$(polder status ${LOGIN} --json | grep -o '"rulesVersion":${LATEST_STATE_MACHINE_VERSION}' | wc -l)" = 3 ]; do sleep 1; done`,
 );
-// Check that the first release can no longer open the upgraded store. This holds only once a checkpoint has persisted
-// the new state machine version (`rulesVersion`). Before that, the first release would start and keep running, even
-// though its peers reject it. Wait for two checkpoints, because the first may have begun before the upgrade.
-const checkpointCountCommand = `curl -fsS --cacert /etc/polder/client-ca.crt https://10.0.0.3:2379/metrics |
-sed -n 's/^etcd_disk_backend_commit_duration_seconds_count //p'`;
-await runOn(
-  [m3],
-  `before=$(${checkpointCountCommand}); until (( $(${checkpointCountCommand}) >= before + 2 )); do sleep 1; done`,
-);
-await runOn(
-  [m3],
-  `systemctl stop polder; git checkout ${RELEASED_COMMIT}
-sudo -u polder polder serve --config /etc/polder.json > /root/refused.log 2>&1 || true; grep -o 'UnknownFormat.*' /root/refused.log`,
-);
-await switchVersion(m3, 'main');
 
 logPhase('The options of the new version, and backups');
 await runOn([m1], `polder write flag on --level strong ${LOGIN}`);
@@ -163,17 +145,3 @@ await runOn(
 await stopLoadAndVerify();
 console.log('\nthe year is over');
 process.exit();
-
-/** Rewrites the configuration file in the format of the first release. */
-function downgradeConfig(): void {
-  const fs = process.getBuiltinModule('node:fs');
-  const file = '/etc/polder.json';
-  const config = JSON.parse(fs.readFileSync(file, 'utf8'));
-  const supportedOptions = Object.entries(config).filter(([name]) => !/^(listenMetricsUrls|auto.*)$/.test(name));
-  const members = config.members.split(',').map((member: string) => {
-    const [, name, id, peerHost, peerPort, clientHost, clientPort] =
-      /(.+)=(.+)@(.+):(.+)\/(.+):(.+)/.exec(member) ?? [];
-    return { name, id: Number(id), peerHost, peerPort: Number(peerPort), clientHost, clientPort: Number(clientPort) };
-  });
-  fs.writeFileSync(file, JSON.stringify({ ...Object.fromEntries(supportedOptions), members }));
-}

@@ -7,7 +7,7 @@ import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { buildRelease, FIRST_RELEASE, isInHistory } from '@polder/test-support/releases';
+import { buildRelease, isInHistory, LATEST_RELEASE } from '@polder/test-support/releases';
 import { expect, test } from 'vitest';
 
 const UNSHARE_FLAGS = ['--net', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
@@ -15,10 +15,10 @@ const projectRoot = fileURLToPath(new URL('../..', import.meta.url));
 const succeeds = (command: string, ...args: string[]): boolean =>
   spawnSync(command, args, { cwd: projectRoot }).status === 0;
 const canRun =
-  succeeds('unshare', ...UNSHARE_FLAGS, 'ip', 'link') && succeeds('etcdctl', 'version') && isInHistory(FIRST_RELEASE);
+  succeeds('unshare', ...UNSHARE_FLAGS, 'ip', 'link') && succeeds('etcdctl', 'version') && isInHistory(LATEST_RELEASE);
 if (!canRun)
   console.warn(
-    `SKIPPED: the year-of-operations test needs Linux, root, iproute2, etcd-client, and the commit ${FIRST_RELEASE.commit}`,
+    `SKIPPED: the year-of-operations test needs Linux, root, iproute2, etcd-client, and the commit ${LATEST_RELEASE.commit}`,
   );
 
 test.runIf(canRun)(
@@ -26,7 +26,7 @@ test.runIf(canRun)(
   () => {
     const scratch = temporaryDirectory();
     mkdirSync(join(scratch, 'versions'));
-    symlinkSync(buildRelease(FIRST_RELEASE), join(scratch, 'versions', FIRST_RELEASE.commit));
+    symlinkSync(buildRelease(LATEST_RELEASE), join(scratch, 'versions', LATEST_RELEASE.commit));
     symlinkSync(projectRoot, join(scratch, 'versions/main'));
     const fixture = fileURLToPath(new URL('year-hosts.fixture.ts', import.meta.url));
     const output = execFileSync('unshare', [...UNSHARE_FLAGS, process.execPath, fixture, scratch], {
