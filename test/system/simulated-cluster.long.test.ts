@@ -105,7 +105,7 @@ test('a finished run with gRPC clients can be collected', async () => {
 });
 
 test.each([
-  ['index.js', "startMember({ dataDirectory: '/data' })", "storage: 'memory'"],
+  ['index.js', "startMember({ dataDirectory: '/data', storage: 'lmdb' })", 'Omit the option storage'],
   ['sqlite/index.js', "replicatedSqlite({ dataDirectory: '/data' })", 'is not simulated'],
 ])('what cannot be simulated says so: %s', async (entry, call, advice) => {
   const file = writeProgram(`import * as api from '${root}/packages/server/dist/${entry}'; await api.${call};`);
