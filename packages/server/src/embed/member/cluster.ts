@@ -155,6 +155,8 @@ export class Cluster<Client = StoreClusterClient, Command = StoreCommand> implem
   /**
    * Returns the client that talks only to the named member. Its calls fail while that member is down. Without a name,
    * the client follows the leader.
+   *
+   * @param name One of `names`.
    */
   client(name?: string): Client {
     if (name !== undefined) return this.#findSlot(name).client;
