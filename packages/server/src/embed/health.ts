@@ -64,6 +64,11 @@ type AnyHost = Pick<
   'options' | 'status' | 'telemetry' | 'links' | 'addressesOf' | 'onClose'
 > & { readonly requests: AnyRequests };
 
+/** The metrics that every member has, in `metrics()` and at its client port. */
+export function listTelemetrySources({ telemetry, links }: Pick<AnyHost, 'telemetry' | 'links'>): MetricSource[] {
+  return [(out) => telemetry.write(out), (out) => telemetry.writePeers(out, links.tcp)];
+}
+
 export class HealthMonitor {
   readonly #host: AnyHost;
   #isProbing = false;
@@ -99,12 +104,7 @@ export class HealthMonitor {
 
   metrics(options: MetricsOptions, furtherSources: readonly MetricSource[] = []): string {
     checkArgument(METRICS_OPTIONS, options, 'options', "member.metrics({ labels: { cluster: 'orders' } })");
-    const { telemetry, links } = this.#host;
-    const sources: MetricSource[] = [
-      (out) => this.#writeMetrics(out),
-      (out) => telemetry.write(out),
-      (out) => telemetry.writePeers(out, links.tcp),
-    ];
+    const sources: MetricSource[] = [(out) => this.#writeMetrics(out), ...listTelemetrySources(this.#host)];
     return formatMetrics([...sources, ...furtherSources], options.labels);
   }
 

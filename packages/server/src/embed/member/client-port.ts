@@ -15,6 +15,7 @@ import type { MetricSource } from '../../metrics/exposition.ts';
 import { RegistersClient } from '../../registers/registers-client.ts';
 import { LeaseKeeper } from '../../store/lease/lease-keeper.ts';
 import { type KvHost, MemberStore } from '../../store/member-store.ts';
+import { listTelemetrySources } from '../health.ts';
 import type { MemberOptions } from './member.ts';
 
 function toCorsRules({ cors, hostWhitelist }: MemberOptions): CorsRules {
@@ -77,7 +78,7 @@ export async function listen(
     ),
     corsRules: toCorsRules(options),
     usage: () => host.usage(),
-    metrics: [(out) => host.telemetry.write(out), (out) => host.telemetry.writePeers(out, host.links.tcp), ...metrics],
+    metrics: [...listTelemetrySources(host), ...metrics],
     ...(maxConnections === undefined ? {} : { maxConnections }),
     onLimitReached: (message) => logger.warn(message),
     onBug: (error) => logger.error({ err: error }, 'internal error while serving a request'),
