@@ -24,6 +24,8 @@ export function cronTimetable(pattern: string, timeZone = 'UTC'): Omit<Timetable
     startsImmediately: false,
     msUntilNextRun: (nowMs) => nextRunAfter(nowMs) - nowMs,
     findSharedDueMs: (...input) => findSharedDueMs(nextRunAfter, ...input),
+    findFormerDueMs: (definition, lastRunMs) =>
+      parseDefinition(definition)?.(lastRunMs) ?? lastRunMs + Number(definition),
     waitUntilDue: async (lastRunMs, clock, signal) => {
       const nowMs = clock.wallMs();
       const isIgnored = lastRunMs > nowMs + MAX_CLOCK_SKEW_MS && nextRunAfter(nextRunAfter(nowMs)) <= lastRunMs;

@@ -60,3 +60,13 @@ test('an interval that replaces a pattern makes up for the time since the last r
   await runFor(MINUTE, { every: '1m' });
   expect(getGaps()).toEqual([1, 1, 1, 1, 1, 1, 1]);
 });
+
+test('overdue ticks that a changed pattern lacks are reported', async () => {
+  const { clock, runFor, errors } = startSchedules();
+  await runFor(2.5 * MINUTE, { cron: '* * * * *' });
+  await runFor(0.1 * MINUTE, { cron: '10 * * * * *' });
+  expect(errors).toEqual([]);
+  await clock.sleep(5 * MINUTE);
+  await runFor(MINUTE, { cron: '30 * * * * *' });
+  expect(errors).toMatchObject([{ code: 'Conflict', message: expect.stringContaining('were skipped') }]);
+});

@@ -105,6 +105,8 @@ export interface Timetable {
    * interval lacks this function, because it counts from the last run under any definition.
    */
   readonly findSharedDueMs?: (formerDefinition: string, lastRunMs: number, nowMs: number) => number | null;
+  /** Returns when the former definition was next due. An interval lacks this function too. */
+  readonly findFormerDueMs?: (formerDefinition: string, lastRunMs: number) => number;
 }
 
 async function createTimetable({ every, cron, timeZone, missed }: Options): Promise<Timetable> {
@@ -233,16 +235,23 @@ class ScheduleRunner {
    * Stores a new or changed definition. A cron pattern takes effect now, so its past occurrences count as missed only
    * if the former definition was due too. Returns false if leadership was lost.
    */
-  #install(term: Ownership, lastRunMs: number | null, details: ScheduleDetails | null): Promise<boolean> {
+  async #install(term: Ownership, lastRunMs: number | null, details: ScheduleDetails | null): Promise<boolean> {
     const nowMs = this.#context.clock.wallMs();
     if (lastRunMs === null) return this.#writeState(term, nowMs, details ?? {});
     const { findSharedDueMs } = this.#timetable;
     if (findSharedDueMs === undefined || details === null || lastRunMs === UNFINISHED)
       return this.#writeState(term, lastRunMs, details ?? {});
     const dueMs = findSharedDueMs(details.definition, lastRunMs, nowMs);
-    if (dueMs !== null) return this.#writeState(term, UNFINISHED, { dueMs });
     // Moving the last run back to a clock that is behind would repeat that run.
-    return this.#writeState(term, Math.max(lastRunMs, nowMs), {});
+    const isInstalled = await (dueMs === null
+      ? this.#writeState(term, Math.max(lastRunMs, nowMs), {})
+      : this.#writeState(term, UNFINISHED, { dueMs }));
+    const formerDueMs = this.#timetable.findFormerDueMs?.(details.definition, lastRunMs) ?? Infinity;
+    if (isInstalled && this.#timetable.runsEach && formerDueMs <= nowMs) {
+      const message = `The timing has changed while runs were overdue, the first with the dueMs ${formerDueMs}. Those that the new pattern lacks were skipped. Do their work another way.`;
+      this.#report(new SkippedRunsError('Conflict', 'notApplied', message));
+    }
+    return isInstalled;
   }
 
   /** A completed run counts even if the schedule was stopped or the lease lost, unless another attempt has begun. */
