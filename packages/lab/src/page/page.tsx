@@ -85,21 +85,14 @@ function writeHash(address: string): void {
 function openAddress(run: RunStore, viewId: { value: string }): void {
   shownHash = location.hash;
   try {
-    const {
-      view: id,
-      plan,
-      atUs,
-      runHash,
-      selection,
-      viewState,
-      scenarioPath: scriptPath,
-    } = parseAddress(location.hash);
+    const address = parseAddress(location.hash);
+    const { view: id, plan, atUs, runHash, selection, viewState, scenarioPath: scriptPath } = address;
     const { scenario: name = '', members } = plan.setup;
     if (scriptPath !== undefined) rememberScenario({ name, members, scriptPath });
     viewId.value = VIEWS.some((entry) => entry.id === id) ? id : DEFAULT_VIEW.id;
     if (atUs !== null) run.open(plan, atUs, runHash);
     else if (scriptPath !== undefined) run.openNewRun(plan.setup);
-    else if (viewState === '') enterView(run, viewId.value, plan.setup);
+    else if (viewState === '') enterView(run, viewId.value, address);
     run.selection.value = selection;
     run.viewState.value = viewState;
   } catch (error) {

@@ -25,6 +25,8 @@ export interface Address {
   readonly runHash: string;
   /** The current view's own state. */
   readonly viewState: string;
+  /** Whether the address names a run to play from its start. A bare one, such as `#cluster`, keeps the open run. */
+  readonly namesRun?: true;
   /** The path of the scenario's code. Present only in the URL printed by `polder lab --scenario`. */
   readonly scenarioPath?: string;
 }
@@ -74,6 +76,7 @@ export function parseAddress(hash: string): Address {
     selection: /^([A-K]|\d{1,9})$/.exec(fields.get('pick') ?? '')?.[0] ?? '',
     runHash: fields.get('engine') ?? '',
     viewState: fields.get('view') ?? viewState.join('/'),
+    ...(fields.has(setup.protocol) && !fields.has('at') ? { namesRun: true } : {}),
     ...(fields.has('code') ? { scenarioPath: fields.get('code') ?? '' } : {}),
   };
 }

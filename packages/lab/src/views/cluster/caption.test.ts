@@ -5,6 +5,7 @@ import { toPlainText as text } from '../../ring/names.tsx';
 import { getPartitionBoundary, linksIsolating } from '../../ring/partition.ts';
 import { sideLabelShapes } from '../../ring/sides.ts';
 import { DARE_SETUP } from '../../run/dare.ts';
+import { parseAddress } from '../../run/address.ts';
 import { enterView } from '../../run/enter-view.ts';
 import { findLeader, type Scene } from '../../run/scene.ts';
 import { DEFAULT_SETUP } from '../../run/setup.ts';
@@ -165,7 +166,7 @@ describe('entering the Cluster view', () => {
     const changes = [200_000, 500_000].map((atUs, i) => ({ atUs, change: { type: 'stop', member: i + 2 } as const }));
     run.open({ setup: DEFAULT_SETUP, changes, original: null }, 300_000, '');
     await settle();
-    enterView(run, 'cluster', DEFAULT_SETUP);
+    enterView(run, 'cluster', parseAddress('#cluster'));
     await settle();
     expect(run.atUs.value).toBe(300_000);
     run.seek(600_000);
@@ -174,10 +175,10 @@ describe('entering the Cluster view', () => {
 
   test('coming from the Dare view (the fault-injection game) starts a run without the game’s clients', async () => {
     const { run, settle } = createTestRun();
-    enterView(run, 'dare', DEFAULT_SETUP);
+    enterView(run, 'dare', parseAddress('#dare'));
     await settle();
     expect(run.setup.value).toEqual(DARE_SETUP);
-    enterView(run, 'cluster', DEFAULT_SETUP);
+    enterView(run, 'cluster', parseAddress('#cluster'));
     expect(run.setup.value).toEqual(DEFAULT_SETUP);
   });
 });

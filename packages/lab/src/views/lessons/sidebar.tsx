@@ -64,7 +64,8 @@ function ClusterLessonText({ run, position }: PositionProps<RingPosition>): JSX.
   const scene = run.scene.value;
   const { startUs } = stepTimes(position.schedule, position.index);
   const stepLink = stepLinkTo(position.lesson, position.index);
-  useEffect(() => enterStep(run, position), [stepLink]);
+  // A deferred effect could run after the user has followed the next link, and would then replace that link's run.
+  useLayoutEffect(() => enterStep(run, position), [stepLink]);
   // The caption describes the scene at the time of the question, even after playback has moved on.
   const isRecorded = recording !== null && recording.endUs >= startUs;
   const questionScene = useMemo(() => (isRecorded ? sceneAt(recording, startUs, 0) : scene), [stepLink, isRecorded]);

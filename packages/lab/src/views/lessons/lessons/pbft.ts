@@ -77,7 +77,7 @@ export const pbft: Lesson = {
   setup: THREE_REPLICAS,
   hasClients: true,
   // The last step's run has already ended, so the link starts a new run.
-  view: { link: '#cluster?pbft=4&seed=12&at=90000', text: 'Break a PBFT cluster yourself' },
+  view: { link: '#cluster?pbft=4&seed=12', text: 'Break a PBFT cluster yourself' },
   steps: [
     {
       name: 'Three replicas',

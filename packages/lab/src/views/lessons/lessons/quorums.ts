@@ -33,7 +33,7 @@ export const quorums: Lesson = {
   source: { paper: RAFT_PAPER, section: '§5.3 and §5.4.1', file: 'packages/core/src/consensus/raft/rules.ts' },
   setup: SETUP,
   // The last step's run has already ended, so the link starts a new run.
-  view: { link: '#cluster?raft=5&seed=74&at=130000', text: 'Break this cluster yourself' },
+  view: { link: '#cluster?raft=5&seed=74', text: 'Break this cluster yourself' },
   hasClients: true,
   steps: [
     {
