@@ -52,7 +52,12 @@ export class CommitMarkers {
     operations: readonly Operation[],
     getOptions: () => RequestOptions,
   ): Promise<Pick<TxnResult, 'succeeded'> | null> {
-    const lease = await this.#ensureLease();
+    const lease = await this.#ensureLease().catch((error: unknown) => {
+      // The outcome that is unknown is the lease's. The transaction has not been sent.
+      if (hasUnknownOutcome(error)) return null;
+      throw error;
+    });
+    if (lease === null) return null;
     const marker = await this.#acquire(lease, getOptions);
     const id = String(this.#random());
     const putMarker = put(marker.key, id, { lease });

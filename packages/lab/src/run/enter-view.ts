@@ -1,6 +1,7 @@
 /** Chooses the run that a view shows when the URL does not specify a time. */
-import { DARE_SETUP } from './dare.ts';
+
 import type { Address } from './address.ts';
+import { DARE_SETUP } from './dare.ts';
 import type { RunStore } from './store.ts';
 
 /**
