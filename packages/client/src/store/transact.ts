@@ -24,6 +24,7 @@ import {
   spanOf,
   toSpan,
 } from './operations.ts';
+import { waitForTurn } from './retry-turns.ts';
 import type { BasicStore, Bytes, Entry, RangeResult, RequestOptions, Span, Store, Transaction } from './types.ts';
 
 const TIMEOUT_MS = 5_000;
@@ -43,20 +44,23 @@ export async function transact<T>(
   const remainingMs = (): number => Math.max(0, timeoutMs - startedAt.elapsedMs());
   const backoff = new Backoff(clock, BACKOFF);
   let slowestAttemptMs = 0;
+  let endTurn: (() => void) | undefined;
   for (let attempts = 0; ; attempts++) {
-    if (signal?.aborted) throw abortError(signal);
     const attempt = new Attempt(store, () => ({ signal, timeout: remainingMs() }));
     // With the `once` (exactly-once) option, the commit gets only half of the remaining time. If its response is lost,
     // the other half is used to find out from a marker key whether it committed (see `commit-markers.ts`).
     const requestOptions = (): RequestOptions => ({ signal, timeout: once ? remainingMs() / 2 : remainingMs() });
     const remainingAtStartMs = remainingMs();
     try {
+      if (signal?.aborted) throw abortError(signal);
       const outcome = await attempt.run(work);
       if (outcome !== null && (await attempt.commit(requestOptions, once ? markers : null))) return outcome.result;
     } catch (error) {
       const isTimeout = error instanceof ClientError && error.code === 'Timeout' && remainingMs() === 0;
       if (!isTimeout) throw error;
       throw attempts > 0 && error.outcome === 'notApplied' ? conflictError(timeoutMs) : timeoutError(timeoutMs, error);
+    } finally {
+      endTurn?.();
     }
     slowestAttemptMs = Math.max(slowestAttemptMs, remainingAtStartMs - remainingMs());
     const waitMs = backoff.nextDelayMs();
@@ -64,6 +68,15 @@ export async function transact<T>(
     // unknown.
     if (waitMs + slowestAttemptMs >= remainingMs()) throw conflictError(timeoutMs);
     await clock.sleep(waitMs, signal);
+    const { updatedKey } = attempt;
+    // Half of the time is kept for attempts without a turn.
+    const limits = {
+      signal,
+      attemptMs: slowestAttemptMs,
+      maxTurnMs: waitMs + 2 * slowestAttemptMs,
+      maxWaitMs: remainingMs() / 2 - slowestAttemptMs,
+    };
+    endTurn = updatedKey === undefined ? undefined : await waitForTurn({ store, clock }, updatedKey, limits);
   }
 }
 
@@ -106,6 +119,11 @@ class Attempt implements Transaction {
   constructor(store: BasicStore, requestOptions: () => RequestOptions) {
     this.#store = store;
     this.#requestOptions = requestOptions;
+  }
+
+  /** The first key that was both read and written. */
+  get updatedKey(): string | undefined {
+    return [...this.#writes.keys()].find((key) => this.#readConditions.has(key));
   }
 
   /** Returns null if `work` must run again. */

@@ -19,8 +19,24 @@ const PLACES = {
 
 const WORK_BY_PLACE = {
   'one member': ['put, then read', 'bursts of puts'],
-  rack: ['nothing', 'puts', 'bursts of puts', 'small import', 'lock', 'jobs, concurrency 1', 'jobs, concurrency 10'],
-  regions: ['put, then read', 'bursts of strong writes', 'lock'],
+  rack: [
+    'nothing',
+    'puts',
+    'bursts of puts',
+    'small import',
+    'lock',
+    'burst of transactions',
+    'transactions beside slow ones',
+    'jobs, concurrency 1',
+    'jobs, concurrency 10',
+  ],
+  regions: [
+    'put, then read',
+    'bursts of strong writes',
+    'lock',
+    'burst of transactions',
+    'transactions beside slow ones',
+  ],
   'far region': ['put, then read', 'bursts of puts'],
   '10 Mbit/s': ['bursts of puts', 'large import'],
 };

@@ -62,6 +62,31 @@ async function contendForLock(connect) {
   });
 }
 
+const increment = (store, workMs = 0, options = {}) =>
+  store.transact(async (t) => {
+    const count = Number((await t.get('count'))?.text ?? 0);
+    if (workMs > 0) await sleep(workMs);
+    t.put('count', String(count + 1));
+  }, options);
+
+async function incrementInBurst(connect) {
+  const stores = await concurrently(2, connect);
+  meter.begin();
+  await concurrently(200, (index) => time(() => increment(stores[index % 10 === 0 ? 1 : 0])));
+}
+
+async function incrementBesideSlow(connect) {
+  const store = await connect();
+  const slow = concurrently(40, (index) => increment(store, 20 + 10 * index, { timeout: '10m' }));
+  await sleep(500);
+  meter.begin();
+  for (let count = 0; count < 10; count++) {
+    await concurrently(5, () => time(() => increment(store)));
+    await sleep(430);
+  }
+  await slow;
+}
+
 const jobs = (concurrency) => async (connect) => {
   const total = 120;
   await concurrently(16, async (worker) => {
@@ -93,6 +118,8 @@ export const WORKLOADS = {
   'small import': importValues(1_500, 1_000),
   'large import': importValues(400, 50_000),
   lock: contendForLock,
+  'burst of transactions': incrementInBurst,
+  'transactions beside slow ones': incrementBesideSlow,
   'jobs, concurrency 1': jobs(1),
   'jobs, concurrency 10': jobs(10),
 };
