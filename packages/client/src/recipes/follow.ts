@@ -15,6 +15,8 @@ export const SERVICES_PREFIX = 'services/';
  * their keys are gone.
  */
 const RECHECK_MS = 1_000;
+/** Keeps the copies of a large range under a tenth of a core. Changes that arrive between two copies are merged. */
+const COPIED_ENTRIES_PER_MS = 250;
 
 /**
  * Yields all entries in the key range immediately, and again after each change. A slow consumer misses intermediate
@@ -48,8 +50,13 @@ export async function* watchStates(
     (error: unknown) => latest.end({ error }),
   );
   try {
-    // Yield a copy, because `listAndWatch` mutates the map while the program may still use it.
-    for await (const state of latest) yield withJsonEntries(new Map(state));
+    for await (const state of latest) {
+      const nextCopyMs = context.clock.monotonicMs() + Math.floor(state.size / COPIED_ENTRIES_PER_MS);
+      // Yield a copy, because `listAndWatch` mutates the map while the program may still use it.
+      yield withJsonEntries(new Map(state));
+      const pauseMs = nextCopyMs - context.clock.monotonicMs();
+      if (pauseMs > 0) await context.clock.sleep(pauseMs, stopController.signal);
+    }
   } finally {
     stopController.abort();
     stopController.release();
