@@ -12,7 +12,7 @@ import { assertInvariant } from './invariant.ts';
 import { QueueKeys } from './keys.ts';
 import { getMigrationProgressMs } from './migrations/old-jobs.ts';
 import { type AddRequest, Producer } from './producer.ts';
-import { replaceJob } from './replacements.ts';
+import { replaceJobs } from './replacements.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 import { MAX_BATCH_BYTES } from './transactions.ts';
 
@@ -27,8 +27,9 @@ const MAX_BATCH_JOBS = 250;
 const MAX_SCANNED_ADDS = 1_000;
 /** Half of a transaction's limit of 128 operations. The other half is reserved for nested operations. */
 const MAX_BATCH_CONDITIONS = 64;
-/** A replacement takes several requests, and has a transaction to itself. */
+/** A batch of replacements takes several requests. It holds no other adds, and only jobs of one queue. */
 const MAX_REPLACEMENTS_IN_FLIGHT = 16;
+const MAX_BATCH_REPLACEMENTS = 20;
 
 export interface AddCall {
   readonly replace: boolean;
@@ -185,17 +186,19 @@ export class AddBatcher {
     for (const add of this.#waiting) {
       if (scannedCount++ === MAX_SCANNED_ADDS) break;
       const { job, call, groupKey, orderKeys } = add;
-      const lacksRoom = call.replace && (batch.length > 0 || replacements === MAX_REPLACEMENTS_IN_FLIGHT);
+      const lacksRoom =
+        !mayShareBatch(batch[0] ?? add, add) || (call.replace && replacements === MAX_REPLACEMENTS_IN_FLIGHT);
       if (lacksRoom || orderKeys.some(isBlocked)) {
         for (const key of orderKeys) blockedKeys.add(key);
         continue;
       }
-      if (call.replace) return [add];
       blockedKeys.add(job.idKey);
       conditionKeys.add(job.keys.root).add(job.idKey).add(groupKey);
       bytes += job.json.length + 4 * (job.id.length + (job.key?.length ?? 0) + job.keys.root.length);
       const isFull =
-        batch.length === MAX_BATCH_JOBS || conditionKeys.size > MAX_BATCH_CONDITIONS || bytes > MAX_BATCH_BYTES;
+        batch.length === (call.replace ? MAX_BATCH_REPLACEMENTS : MAX_BATCH_JOBS) ||
+        conditionKeys.size > MAX_BATCH_CONDITIONS ||
+        bytes > MAX_BATCH_BYTES;
       if (isFull && batch.length > 0) break;
       batch.push(add);
     }
@@ -245,18 +248,21 @@ export class AddBatcher {
   /** Resolves the adds that have ended, and returns the others. */
   async #commit(batch: readonly PendingAdd[], signal: AbortSignal): Promise<readonly PendingAdd[]> {
     const [first] = batch as readonly [PendingAdd];
+    const jobs = batch.map(({ job }) => job);
     if (first.call.replace) {
-      first.resolve(await replaceJob(this.#context, this.#sortKeys, this.#producer, first.job, signal));
-      return [];
+      const results = await replaceJobs(this.#context, this.#sortKeys, this.#producer, jobs, signal);
+      for (const [index, isNew] of results.entries()) batch[index]?.resolve(isNew);
+      return batch.slice(results.length);
     }
-    const duplicateIdKeys = await this.#producer.commit(
-      batch.map(({ job }) => job),
-      signal,
-    );
+    const duplicateIdKeys = await this.#producer.commit(jobs, signal);
     const hasEnded = ({ job }: PendingAdd): boolean => duplicateIdKeys?.has(job.idKey ?? '') ?? true;
     for (const { resolve } of batch.filter(hasEnded)) resolve(duplicateIdKeys === null);
     return batch.filter((add) => !hasEnded(add));
   }
+}
+
+function mayShareBatch(first: PendingAdd, { call, job }: PendingAdd): boolean {
+  return first.call.replace ? call.replace && job.keys.name === first.job.keys.name : !call.replace;
 }
 
 /** Of a burst of replacements for one id, only the last is stored. They then share one fate, and so one deadline. */

@@ -84,6 +84,16 @@ export type Step = Operation &
 export interface ReadLimits {
   readonly limit?: number;
   readonly keysOnly?: boolean;
+  /** With `sortOrder`, returns the keys that were created last, newest first. */
+  readonly sortTarget?: 'create';
+  readonly sortOrder?: 'descend';
+  readonly maxCreateRevision?: number;
+}
+
+/** A `get` that limits the number of results, or returns only keys. */
+export function getWithLimits(keyOrSpan: string | Span, limits: ReadLimits): Operation {
+  const step: Step = { operation: true, type: 'get', span: spanOf(keyOrSpan), limits };
+  return step;
 }
 
 /**
