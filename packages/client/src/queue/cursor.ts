@@ -2,10 +2,11 @@
 
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import type { Operation } from '../store/operations.ts';
+import { getWithLimits } from '../store/operations.ts';
 import type { RangeResult } from '../store/types.ts';
 import { prefixEnd } from './keys.ts';
 import { extractSortKey, formatTime, parseTimestamp } from './sort-keys.ts';
-import { getWithLimits, readAtomically } from './transactions.ts';
+import { readAtomically } from './transactions.ts';
 
 /** Above this many keys, the store is slow to count a folder. */
 const LARGE_FOLDER_THRESHOLD = 1_000;

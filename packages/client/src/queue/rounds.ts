@@ -5,7 +5,7 @@
  */
 
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
-import { type Condition, del, get, key, type Operation, put } from '../store/operations.ts';
+import { type Condition, del, get, getWithLimits, key, type Operation, put } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { asUrgent } from '../support/urgent.ts';
@@ -25,7 +25,7 @@ import { assertInvariant } from './invariant.ts';
 import type { WorkerScope } from './maintenance-task.ts';
 import type { Candidate } from './ready-index.ts';
 import type { Registration, WorkerStatus } from './registry.ts';
-import { compare, getWithLimits, packOperations, readAtomically, when } from './transactions.ts';
+import { compare, packOperations, readAtomically, when } from './transactions.ts';
 
 /**
  * A claim of at most this many jobs also reads their small payloads, which saves a request. Every member executes such a

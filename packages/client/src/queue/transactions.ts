@@ -4,15 +4,7 @@
  */
 
 import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
-import {
-  type Comparison,
-  type Condition,
-  key,
-  type Operation,
-  type ReadLimits,
-  type Step,
-  spanOf,
-} from '../store/operations.ts';
+import { type Comparison, type Condition, key, type Operation, type Step, spanOf } from '../store/operations.ts';
 import type { Entry, RangeResult, Span } from '../store/types.ts';
 
 /** Maximum bytes in a transaction of several jobs. The request size limit is 1.5 MiB. */
@@ -56,12 +48,6 @@ export function takeBatch<T>(items: T[], getSize: (item: T) => number, max = MAX
     return index > 0 && size > max;
   });
   return items.splice(0, end < 0 ? items.length : end);
-}
-
-/** A `get` that limits the number of results, or returns only keys. */
-export function getWithLimits(keyOrSpan: string | Span, limits: ReadLimits): Operation {
-  const step: Step = { operation: true, type: 'get', span: spanOf(keyOrSpan), limits };
-  return step;
 }
 
 /** Performs all the reads at a single revision, and retries until a member responds. */

@@ -17,6 +17,9 @@ export type MemberOperation =
       readonly limit?: number;
       readonly revision?: number;
       readonly keysOnly?: boolean;
+      readonly sortTarget?: 'create';
+      readonly sortOrder?: 'descend';
+      readonly maxCreateRevision?: number;
     })
   | (Range & { readonly type: 'deleteRange' })
   | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array; readonly lease: bigint };

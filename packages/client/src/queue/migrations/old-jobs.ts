@@ -3,7 +3,7 @@
  * read. So a crash loses nothing, and other migrations and workers of 0.8.0 may run meanwhile.
  */
 
-import { get, key, type Operation, put } from '../../store/operations.ts';
+import { get, getWithLimits, key, type Operation, put } from '../../store/operations.ts';
 import type { RangeResult } from '../../store/types.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
 import { BatchScale } from '../batch-scale.ts';
@@ -12,7 +12,7 @@ import { createJob, encodeName, type JobEntry, parseEntry, putEntry, putWaiting 
 import { putWakeUp } from '../groups.ts';
 import { Semaphore } from '../semaphore.ts';
 import { parseDueMs, type SortKeyGenerator } from '../sort-keys.ts';
-import { getWithLimits, MAX_BATCH_BYTES, packOperations, takeBatch, when } from '../transactions.ts';
+import { MAX_BATCH_BYTES, packOperations, takeBatch, when } from '../transactions.ts';
 import { OldKeys } from './old-keys.ts';
 import { type FoundJob, isFirstLayoutValue, parseClaims, readOldJobs } from './old-layouts.ts';
 

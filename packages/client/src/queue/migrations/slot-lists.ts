@@ -5,14 +5,14 @@
  * ../SPEC.md). The holders that wait are rewritten together with the list.
  */
 
-import { del, get, type Operation } from '../../store/operations.ts';
+import { del, get, getWithLimits, type Operation } from '../../store/operations.ts';
 import type { Entry } from '../../store/types.ts';
 import type { CallScope } from '../call-scope.ts';
 import { parseOpenClaims } from '../claims.ts';
 import { encodeName, type JobEntry, parseEntry, putEntry } from '../entries.ts';
 import { putSlotsInUse, putWakeUp } from '../groups.ts';
 import { extractSortKey } from '../sort-keys.ts';
-import { chunk, compare, getWithLimits, isEmpty, isUnchanged, packOperations, when } from '../transactions.ts';
+import { chunk, compare, isEmpty, isUnchanged, packOperations, when } from '../transactions.ts';
 import { migrateOldJobs } from './old-jobs.ts';
 import { hasSlotList, OldKeys } from './old-keys.ts';
 import { readInPages } from './pages.ts';

@@ -76,7 +76,7 @@ export class HeldKey {
 
   onReleased(): void {
     this.#isSignalFinal = true;
-    this.#releaseController.abort();
+    this.#releaseController.abort(null);
   }
 
   #abort(reason: unknown): void {
@@ -87,6 +87,6 @@ export class HeldKey {
     if (!this.isLost) return;
     findObserver()?.report(`loses ${this.#description}`, { isLoss: true });
     // A lost key needs no release.
-    this.#releaseController.abort();
+    this.#releaseController.abort(null);
   }
 }

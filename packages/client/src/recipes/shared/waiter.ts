@@ -4,7 +4,7 @@
  * with `etcdctl lock`, `etcdctl elect` and Go's `concurrency` package.
  */
 
-import { get, key, put } from '../../store/operations.ts';
+import { get, getWithLimits, key, type Operation, put } from '../../store/operations.ts';
 import { findObserver } from '../../store/simulator.ts';
 import type { Change, Entry, Lease, LockHandle, RangeResult } from '../../store/types.ts';
 import { abortError } from '../../support/deadline.ts';
@@ -14,7 +14,7 @@ import { makePrintable } from '../../support/printing.ts';
 import { type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
 import { HeldKey } from './held-key.ts';
 import { closeLease, grantLease, revokeInBackground } from './leases.ts';
-import { listAndWatch, type RangeState, singleKeySpan, waitForChange, waitForDeletion } from './list-and-watch.ts';
+import { listAndWatch, type RangeState, singleKeySpan, waitForChange } from './list-and-watch.ts';
 
 export interface AcquireOptions {
   /** What is acquired, as the simulator's stories name it. */
@@ -73,6 +73,12 @@ interface WaiterEntry {
   readonly revision: number;
 }
 
+/** The waiter's own key, and the newest keys under the prefix. */
+type LineReads = readonly [own: RangeResult, line: RangeResult];
+
+/** Beyond this many keys, one watch of the whole line costs less than a watch for each. */
+const MAX_KEY_WATCHES = 16;
+
 class Waiter {
   readonly #context: RecipeContext;
   readonly #name: string;
@@ -90,44 +96,66 @@ class Waiter {
 
   /** Resolves with this waiter's entry when it may hold the lock, or with null if its key was deleted. */
   async waitUntilAcquired(signal: AbortSignal): Promise<WaiterEntry | null> {
-    const { store } = this.#context;
-    const span = { prefix: `${this.#name}/` };
-    let result = await this.#join(signal);
+    const { holders = 1, isTryOnly = false } = this.#options;
+    // This waiter and its nearest predecessors. By the time that fewer than `holders` of those are left, the earlier
+    // ones have usually gone, too.
+    const limit = 2 * holders;
+    let [own, line] = await this.#join(limit, signal);
     for (;;) {
-      const ownEntry = result.entries.find((entry) => entry.key === this.#key);
+      const [ownEntry] = own.entries;
       if (ownEntry === undefined) return null;
-      const { holders = 1, isTryOnly = false } = this.#options;
-      const predecessors = this.#findPredecessors(ownEntry, result);
-      if (predecessors.length < holders) return { entry: ownEntry, revision: result.revision };
-      if (isTryOnly) throw acquireTimeoutError(this.#name, 0);
-      findObserver()?.report(`waits for ${this.#options.description}`);
-      await this.#waitForRoom(predecessors, holders, result.revision, signal);
-      result = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
+      const predecessors = this.#findPredecessors(ownEntry, line);
+      if (predecessors.length >= holders) {
+        if (isTryOnly) throw acquireTimeoutError(this.#name, 0);
+        findObserver()?.report(`waits for ${this.#options.description}`);
+        await this.#waitForRoom(predecessors, holders, line.revision, signal);
+      } else if (!line.more) return { entry: ownEntry, revision: own.revision };
+      // If other keys under the prefix have taken the predecessors' places in the response, all are read.
+      const reads = this.#buildReads(predecessors.length >= holders ? limit : 0, ownEntry.createRevision);
+      const { read } = await retryUntilAnswered(this.#context, signal, () =>
+        this.#context.store.txn([], reads, [], { signal }),
+      );
+      [own, line] = read as LineReads;
     }
   }
 
-  /**
-   * Avoids a thundering herd of reads. With one holder, a waiter watches only its predecessor. With several, any of
-   * them may leave, so it counts the departures.
-   */
-  #waitForRoom(predecessors: readonly Entry[], holders: number, revision: number, signal: AbortSignal): Promise<void> {
-    if (holders === 1) return waitForDeletion(this.#context, (predecessors.at(-1) as Entry).key, revision, signal);
+  /** Resolves when fewer than `holders` of the predecessors are left, or spuriously. */
+  async #waitForRoom(
+    predecessors: readonly Entry[],
+    holders: number,
+    revision: number,
+    signal: AbortSignal,
+  ): Promise<void> {
     const remaining = new Set(predecessors.map((entry) => entry.key));
     const endsWait = (change: Change): boolean =>
-      change.type === 'delete' &&
-      (change.key === this.#key || (remaining.delete(change.key) && remaining.size < holders));
-    return waitForChange(this.#context, { prefix: `${this.#name}/` }, revision, signal, endsWait);
+      change.type === 'delete' && remaining.delete(change.key) && remaining.size < holders;
+    const targets = remaining.size <= MAX_KEY_WATCHES ? [...remaining] : [{ prefix: `${this.#name}/` }];
+    const watches = new LinkedController(signal);
+    try {
+      await Promise.race(
+        targets.map((target) => waitForChange(this.#context, target, revision, watches.signal, endsWait)),
+      );
+    } finally {
+      watches.abort(null);
+      watches.release();
+    }
   }
 
   /** Creates this waiter's key. It is idempotent: only the lease's owner writes the key, and only if it is absent. */
-  async #join(signal: AbortSignal): Promise<RangeResult> {
+  async #join(limit: number, signal: AbortSignal): Promise<LineReads> {
     const { store } = this.#context;
     const write = put(this.#key, this.#options.value, { lease: this.#lease });
-    const read = get({ prefix: `${this.#name}/` });
-    const { read: results } = await retryUntilAnswered(this.#context, signal, (limits) =>
-      store.txn([key(this.#key).isAbsent()], [write, read], [read], limits),
+    const reads = this.#buildReads(limit, 0);
+    const { read } = await retryUntilAnswered(this.#context, signal, (limits) =>
+      store.txn([key(this.#key).isAbsent()], [write, ...reads], reads, limits),
     );
-    return results[0] as RangeResult;
+    return read as LineReads;
+  }
+
+  /** An argument of 0 sets no bound. */
+  #buildReads(limit: number, maxCreateRevision: number): Operation[] {
+    const newestFirst = { sortTarget: 'create', sortOrder: 'descend' } as const;
+    return [get(this.#key), getWithLimits({ prefix: `${this.#name}/` }, { ...newestFirst, limit, maxCreateRevision })];
   }
 
   #findPredecessors(ownEntry: Entry, { entries }: RangeResult): readonly Entry[] {
@@ -136,11 +164,9 @@ class Waiter {
       const message = `${keyWithoutLease.key} has no lease, so it would block ${this.#name} forever. Keep other keys out of ${this.#name}/, and delete this key.`;
       throw misuseError(message);
     }
-    return entries
-      .filter(({ key, lease, createRevision }) => {
-        return lease !== 0n && createRevision < ownEntry.createRevision && isDirectChild(this.#name, key);
-      })
-      .toSorted((left, right) => left.createRevision - right.createRevision);
+    return entries.filter(({ key, lease, createRevision }) => {
+      return lease !== 0n && createRevision < ownEntry.createRevision && isDirectChild(this.#name, key);
+    });
   }
 }
 

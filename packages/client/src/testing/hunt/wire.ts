@@ -41,9 +41,7 @@ export function encodeResponse(response: kv.ResponseOp): Uint8Array {
   }
 }
 
-/**
- * Converts only the fields that Polder's client sets. The client never asks for sorting, filters or previous values.
- */
+/** Converts only the fields that Polder's client sets. It sorts in one way only, and never asks for previous values. */
 function requestFromWire({ $case, value }: WireRequest): kv.RequestOp {
   switch ($case) {
     case 'requestRange': {
@@ -57,6 +55,8 @@ function requestFromWire({ $case, value }: WireRequest): kv.RequestOp {
         keysOnly,
         limit: Number(limit),
         revision: Number(revision),
+        maxCreateRevision: Number(value.maxCreateRevision),
+        ...(value.sortOrder === 0 ? {} : { sortTarget: 'create', sortOrder: 'descend' }),
       };
     }
     case 'requestPut':

@@ -117,6 +117,9 @@ function rangeRequest(
     limit = 0,
     revision = 0,
     keysOnly = false,
+    sortTarget,
+    sortOrder,
+    maxCreateRevision = 0,
   }: Omit<Extract<MemberOperation, { type: 'range' }>, 'type'>,
   serializable: boolean,
 ): RangeRequest {
@@ -125,15 +128,15 @@ function rangeRequest(
     rangeEnd,
     limit: BigInt(limit),
     revision: BigInt(revision),
-    sortOrder: SortOrder.NONE,
-    sortTarget: SortTarget.KEY,
+    sortOrder: sortOrder ? SortOrder.DESCEND : SortOrder.NONE,
+    sortTarget: sortTarget ? SortTarget.CREATE : SortTarget.KEY,
     serializable,
     keysOnly,
     countOnly: false,
     minModRevision: 0n,
     maxModRevision: 0n,
     minCreateRevision: 0n,
-    maxCreateRevision: 0n,
+    maxCreateRevision: BigInt(maxCreateRevision),
   };
 }
 
