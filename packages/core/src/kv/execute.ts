@@ -24,6 +24,7 @@ import {
   type KvResult,
   type PutRequest,
   type PutResponse,
+  type RangeRequest,
   type RequestOp,
   type ResponseOp,
   type TxnRequest,
@@ -106,6 +107,8 @@ class ScanBudget {
   #writtenBytes = 0;
   #estimatedBytes = 0;
   #deletedKeyCount = 0;
+  /** A dry run measures the cost of a read, but only if another read follows, because only that one could be refused. */
+  #unmeasuredRead: RangeRequest | null = null;
   isExceeded = false;
 
   constructor(store: VersionedStore) {
@@ -117,6 +120,10 @@ class ScanBudget {
     this.#writtenBytes += value?.length ?? 0;
   }
 
+  onRange(request: RangeRequest): void {
+    if (this.tryChargeRead(request.rangeEnd)) this.#unmeasuredRead = request;
+  }
+
   onDelete({ key, rangeEnd }: DeleteRangeRequest): void {
     if (!this.tryChargeRead(rangeEnd)) return;
     const isSingleKey = (rangeEnd?.length ?? 0) === 0;
@@ -126,6 +133,8 @@ class ScanBudget {
 
   /** Whether the request may start another read. Counts its cost if so. */
   tryChargeRead(rangeEnd: Uint8Array | undefined): boolean {
+    if (this.#unmeasuredRead !== null) executeRange(this.#store, this.#unmeasuredRead);
+    this.#unmeasuredRead = null;
     const bytes = this.#store.scannedBytes - this.#startBytes + this.#estimatedBytes;
     this.isExceeded ||= bytes > MAX_SCANNED_BYTES;
     this.#estimatedBytes += this.#writtenBytes + ((rangeEnd?.length ?? 0) > 0 ? RANGE_OVERHEAD_BYTES : 0);
@@ -184,8 +193,7 @@ function checkOperation(state: KvState, op: Exclude<RequestOp, TxnRequest>, cont
       // Skip the key limit check for a standalone read if the whole store is below the limit. In a transaction, always
       // run the check, because the keys that it counts are charged to the scan budget.
       if ((inTxn || store.keyCount > MAX_RESULT_KEYS) && exceedsKeyLimit(store, op)) return 'requestTooLarge';
-      // Dry-run the read before anything changes, to measure its cost.
-      if (inTxn && budget.tryChargeRead(op.rangeEnd)) executeRange(store, op);
+      if (inTxn) budget.onRange(op);
       return null;
     }
     case 'put':
