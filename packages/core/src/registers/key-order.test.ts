@@ -42,6 +42,13 @@ it('adding random keys of another script reads only a few other keys each', () =
   expect(reads.count / keys.length).toBeLessThan(5);
 });
 
+it('ranges split without reading their keys while the ranks tell those apart', () => {
+  const keys = Array.from({ length: 50_000 }, (_key, i) => `${100_000 + ((i * 7_919) % 50_000)}/profile`);
+  const { order, reads } = setUp(keys);
+  for (const [slot, key] of keys.entries()) order.add(key, slot);
+  expect(reads.count).toBeLessThan(200);
+});
+
 it.each([
   ['random', (i: number) => (i * 7_919) % 50_000],
   ['ascending', (i: number) => i],

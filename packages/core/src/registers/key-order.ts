@@ -11,7 +11,7 @@ const MAX_RANGE_KEYS = 1_024;
 interface Range {
   /** The range holds the keys from this bound up to the bound of the next range. */
   readonly bound: string;
-  /** The length of the common prefix of both bounds. */
+  /** The length of a common prefix of both bounds. */
   readonly prefixLength: number;
   readonly slots: SortedIndex<string>;
 }
@@ -25,7 +25,7 @@ export class KeyOrder {
   constructor(getKey: (slot: number) => string, compareKey: (slot: number, key: string) => number) {
     this.#getKey = getKey;
     this.#compareKey = compareKey;
-    this.#ranges = [this.#createRange('', '', [], [])];
+    this.#ranges = [{ bound: '', prefixLength: 0, slots: new SortedIndex(compareKey) }];
   }
 
   add(key: string, slot: number): void {
@@ -35,7 +35,7 @@ export class KeyOrder {
     this.size++;
     if (slots.size <= MAX_RANGE_KEYS) return;
     // If keys arrive in order, halving would leave each range half full, and rank each key twice.
-    this.#rebuild(index, 1, MAX_RANGE_KEYS * (slots.last === slot ? 7 / 8 : 1 / 2));
+    this.#split(index, MAX_RANGE_KEYS * (slots.last === slot ? 7 / 8 : 1 / 2));
   }
 
   /** The key must be in the set. */
@@ -63,26 +63,27 @@ export class KeyOrder {
     }
   }
 
-  /** Replaces neighbouring ranges by one, or by two if they have more than `splitAt` keys. */
-  #rebuild(index: number, rangeCount: number, splitAt = MAX_RANGE_KEYS): void {
-    const ranges = this.#ranges.slice(index, index + rangeCount);
-    const slots = ranges.flatMap((range) => [...range.slots.from(-1, '', range.slots.size)]);
-    const keys = slots.map(this.#getKey);
-    const { bound } = ranges[0] as Range;
-    const nextBound = this.#ranges[index + rangeCount]?.bound ?? '';
-    const rebuilt = [this.#createRange(bound, keys[splitAt] ?? nextBound, keys.slice(0, splitAt), slots)];
-    if (splitAt < slots.length)
-      rebuilt.push(this.#createRange(keys[splitAt] as string, nextBound, keys.slice(splitAt), slots.slice(splitAt)));
-    this.#ranges.splice(index, rangeCount, ...rebuilt);
+  /** Both parts keep their ranks as long as those tell their keys apart, because new ranks would read every key. */
+  #split(index: number, count: number): void {
+    const lower = this.#ranges[index] as Range;
+    const slots = lower.slots.splitOff(count);
+    this.#ranges.splice(index + 1, 0, { bound: this.#getKey(slots.first), prefixLength: lower.prefixLength, slots });
+    for (const part of [index, index + 1]) if (this.#ranges[part]?.slots.hasEqualRanks()) this.#rebuild(part, 1);
   }
 
-  /** The last range has the empty string as its `nextBound`. */
-  #createRange(bound: string, nextBound: string, keys: readonly string[], slots: readonly number[]): Range {
+  /** Replaces neighbouring ranges by one, and ranks its keys anew. */
+  #rebuild(index: number, rangeCount: number): void {
+    const { bound } = this.#ranges[index] as Range;
+    const nextBound = this.#ranges[index + rangeCount]?.bound ?? '';
     let prefixLength = 0;
     while (prefixLength < bound.length && bound[prefixLength] === nextBound[prefixLength]) prefixLength++;
-    const range = { bound, prefixLength, slots: new SortedIndex(this.#compareKey) };
-    for (const [i, key] of keys.entries()) range.slots.add(getRank(key, prefixLength), key, slots[i] as number);
-    return range;
+    const slots = new SortedIndex(this.#compareKey);
+    for (const range of this.#ranges.splice(index, rangeCount, { bound, prefixLength, slots })) {
+      for (const slot of range.slots.from(-1, '', range.slots.size)) {
+        const key = this.#getKey(slot);
+        slots.add(getRank(key, prefixLength), key, slot);
+      }
+    }
   }
 
   #findRange(key: string): number {

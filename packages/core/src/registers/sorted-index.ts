@@ -78,6 +78,35 @@ export class SortedIndex<Key> {
     if (chunk.size === 0) this.#chunks.splice(index, 1);
   }
 
+  /** Moves all items but the first `count` to a new index. There must be more than `count`. */
+  splitOff(count: number): SortedIndex<Key> {
+    const chunks = this.#chunks;
+    let index = 0;
+    let position = count;
+    while (position >= (chunks[index] as Chunk).size) position -= (chunks[index++] as Chunk).size;
+    const tail = createChunk();
+    moveTail(chunks[index] as Chunk, position, tail);
+    const upper = new SortedIndex(this.#compare);
+    upper.#chunks.push(tail, ...chunks.splice(index + 1));
+    if (position === 0) chunks.pop();
+    upper.size = this.size - count;
+    this.size = count;
+    return upper;
+  }
+
+  /** Whether two items have the same rank, so that a search must read their keys. */
+  hasEqualRanks(): boolean {
+    let previous = -1;
+    for (const { ranks, size } of this.#chunks) {
+      for (let position = 0; position < size; position++) {
+        const rank = ranks?.[position] ?? 0;
+        if (rank === previous) return true;
+        previous = rank;
+      }
+    }
+    return false;
+  }
+
   /**
    * Yields the items in order, starting at a rank and key. The set must not change during the iteration. The caller
    * promises to stop at the item after `maxItems`, which tells it that there are more.
