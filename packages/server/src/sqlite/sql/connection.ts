@@ -12,6 +12,7 @@ import type { Sql, Statement, StatementOptions } from './types.ts';
 const MAX_CACHED_STATEMENTS = 1_000;
 export const ITERATOR_PROTOTYPE = Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object;
 
+type Columns = ReturnType<StatementSync['columns']>;
 type PrepareOptions = StatementOptions & { readonly returnArrays?: boolean };
 
 export class Connection {
@@ -21,6 +22,8 @@ export class Connection {
   readonly resetCounters: (() => void) | null;
   /** One map for each combination of options, because a key that includes them would be hashed anew on every call. */
   readonly #caches = Array.from({ length: 4 }, () => new Map<string, StatementSync>());
+  /** Describing a column costs more than reading it. */
+  readonly #columns = new WeakMap<StatementSync, Columns>();
 
   constructor(database: DatabaseSync, context: Connection['context']) {
     this.database = database;
@@ -45,6 +48,14 @@ export class Connection {
     if (kind === 'schema' || cache.size >= MAX_CACHED_STATEMENTS) this.clearCache();
     if (kind === 'data') cache.set(text, statement);
     return statement;
+  }
+
+  /** Only a reader remembers the columns, because its statements never outlive a change of the schema. */
+  getColumns(statement: StatementSync): Columns {
+    if (this.context !== 'read') return statement.columns();
+    const columns = this.#columns.get(statement) ?? statement.columns().map((column) => ({ ...column }));
+    this.#columns.set(statement, columns);
+    return columns.map((column) => ({ ...column }));
   }
 
   compile(text: string, { readBigInts = false, returnArrays = false }: PrepareOptions): StatementSync {
@@ -100,7 +111,7 @@ export class ConnectionScope {
       get: (...values) => this.#runInScope(() => this.#adaptRow(statement.get(...toBindings(text, values)))),
       all: (...values) => this.#runInScope(() => this.#adaptRows(statement.all(...toBindings(text, values)))),
       run: (...values) => this.#runInScope(() => runStatement(statement, toBindings(text, values), options)),
-      columns: () => this.#runInScope(() => statement.columns()),
+      columns: () => this.#runInScope(() => this.#connection.getColumns(statement)),
       // Compile a separate statement, because another use of the cached statement would reset the iterator.
       iterate: (...values) =>
         this.#runInScope(() => this.#iterate(this.#connection.compile(text, options), toBindings(text, values))),

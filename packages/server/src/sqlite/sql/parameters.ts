@@ -1,8 +1,8 @@
 /** Compares a statement's values with its parameters, because `node:sqlite` binds NULL for those that are missing. */
 import { OperationError } from '../../base/errors.ts';
+import { cacheByText } from './text-cache.ts';
 import { tokenize } from './tokens.ts';
 
-const MAX_CACHED_STATEMENTS = 1_000;
 /** The forms of https://www.sqlite.org/lang_expr.html#varparam. */
 const PARAMETER = /\?\d*|[:@$#][\w$\u0080-\uffff](?:[\w$\u0080-\uffff]|::)*(?:\([^\s)]*\))?/y;
 
@@ -15,8 +15,6 @@ interface Parameter {
   /** The index of its positional value, or null if it takes a value only by name. */
   readonly position: number | null;
 }
-
-const parametersByText = new Map<string, readonly Parameter[]>();
 
 /** Returns the arguments for `node:sqlite`. Throws `MissingParameter` if a parameter has no value, or `undefined`. */
 export function toBindings(text: string, values: readonly unknown[]): [] {
@@ -40,23 +38,18 @@ function isNamedValues(value: unknown): boolean {
   return typeof value === 'object' && Object.prototype.toString.call(value) === '[object Object]';
 }
 
-function findParameters(text: string): readonly Parameter[] {
+const findParameters = cacheByText((text): readonly Parameter[] => {
   if (!/[?:@$#]/.test(text)) return [];
-  const cached = parametersByText.get(text);
-  if (cached !== undefined) return cached;
   // Node gives the positional values to all numbers in turn, including unused ones, but skips named parameters.
   let namedCount = 0;
-  const parameters = [...numberParameters(text)]
+  return [...numberParameters(text)]
     .sort(([a], [b]) => a - b)
     .map(([number, name]) => {
       if (name.startsWith('?')) return { name, position: number - 1 - namedCount };
       namedCount++;
       return { name, position: null };
     });
-  if (parametersByText.size >= MAX_CACHED_STATEMENTS) parametersByText.clear();
-  parametersByText.set(text, parameters);
-  return parameters;
-}
+});
 
 /** Returns the names of the parameters by the numbers that SQLite assigns to them. */
 function numberParameters(text: string): Map<number, string> {

@@ -1,4 +1,5 @@
 /** Splits SQL into tokens and statements, in just enough detail for Polder's statement checks. */
+import { cacheByText } from './text-cache.ts';
 
 export interface Token {
   /** The token's text, in lower case and without quotes. */
@@ -37,14 +38,18 @@ export function* tokenize(text: string, onComment?: (offset: number) => void): G
 }
 
 /** Returns up to `count` tokens of the first statement, skipping a leading EXPLAIN. */
-export function leadingWords(text: string, count: number): string[] {
+export function leadingWords(text: string, count: 1 | 2 | 3 | 4 | 5 | 6): string[] {
+  return readSixWords(text).slice(0, count);
+}
+
+const readSixWords = cacheByText((text): readonly string[] => {
   const words: string[] = [];
   for (const { value, isQuoted } of tokenize(text)) {
     if (words.length === 0 && [';', 'explain', 'query', 'plan'].includes(value)) continue;
-    if ((value === ';' && !isQuoted) || words.push(value) === count) break;
+    if ((value === ';' && !isQuoted) || words.push(value) === 6) break;
   }
   return words;
-}
+});
 
 /** Whether the first statement is a SELECT or VALUES, with or without a leading WITH clause. */
 export function isSelect(text: string): boolean {
