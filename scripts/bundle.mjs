@@ -2,28 +2,24 @@
 //
 // The output is ASCII-only CommonJS: it starts faster than ES modules, and V8 stores ASCII source in half the memory.
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { basename, dirname, join, relative, sep } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { basename, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { rolldown } from 'rolldown';
+import { loadCompiledModules, packages } from './compiled-modules.mjs';
 
-const packages = join(dirname(dirname(fileURLToPath(import.meta.url))), 'packages');
 const dist = join(packages, 'cli', 'dist');
 const target = join(dist, 'bundle');
 /** The bundle is written here first, so that an interrupted build leaves the previous bundle intact. */
 const staging = `${target}.new`;
 
-/** A plugin that keeps each module's original `import.meta.url`, and loads its source map for stack traces. */
-const loadCompiledModules = {
-  name: 'compiled',
-  resolveId: (source) => (source === './main.js' ? { id: '../main.js', external: true } : null),
-  load(id) {
-    if (!id.startsWith(packages)) return null;
-    const modulePath = relative(target, id).split(sep).join('/');
-    const code = readFileSync(id, 'utf8').replaceAll(
-      'import.meta.url',
-      `new URL('${modulePath}', import.meta.url).href`,
-    );
-    return { code, map: existsSync(`${id}.map`) ? readFileSync(`${id}.map`, 'utf8') : null };
+const resolveModules = {
+  name: 'modules',
+  async resolveId(source, importer) {
+    if (source === './main.js') return { id: '../main.js', external: true };
+    if (!source.startsWith('@polder/')) return null;
+    // Single modules split into better chunks than the libraries' own bundles.
+    const { id } = await this.resolve(source, importer);
+    return id.replace(/([\\/]dist)[\\/]bundle/, '$1');
   },
 };
 
@@ -32,7 +28,7 @@ const bundle = await rolldown({
   input: join(dist, 'start.js'),
   platform: 'node',
   external: ['koffi', 'lmdb', 'open', /^rolldown(\/|$)/, 'selfsigned'],
-  plugins: [loadCompiledModules],
+  plugins: [resolveModules, loadCompiledModules(target)],
   treeshake: { moduleSideEffects: [{ test: /[\\/]packages[\\/]/, sideEffects: false }] },
 });
 const { output } = await bundle.write({

@@ -1,9 +1,8 @@
 // Post-processes dist/: adds CommonJS declarations and the Node version check.
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { packages } from './compiled-modules.mjs';
 
-const packages = join(dirname(dirname(fileURLToPath(import.meta.url))), 'packages');
 const isDeclaration = (file) => file.endsWith('.d.ts') && !/\.(test|test-support|fixture)\.d\.ts$/.test(file);
 
 /**
@@ -33,9 +32,11 @@ function addNodeCheck(folder) {
   const checkPath = join(folder, 'dist', 'check-node.js');
   copyFileSync(new URL('check-node.mjs', import.meta.url), checkPath);
   const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
-  for (const [name, targets] of Object.entries(exports)) {
-    if (name.includes('*')) continue;
-    const entry = join(folder, targets.default);
+  const paths = Object.entries(exports).flatMap(([name, targets]) =>
+    name.includes('*') ? [] : [targets.default, targets.node ?? []].flat(),
+  );
+  for (const path of paths) {
+    const entry = join(folder, path);
     const line = `import './${relative(dirname(entry), checkPath).split(sep).join('/')}';`;
     const code = readFileSync(entry, 'utf8');
     if (!code.startsWith(line)) writeFileSync(entry, line + code);
