@@ -4,8 +4,10 @@
  * watch. For a large index, the worker uses no watch, and reads a page before each claim.
  */
 
+import type { Condition } from '../store/operations.ts';
 import type { Change, Entry, RangeResult } from '../store/types.ts';
 import { LinkedController } from '../support/linked-controller.ts';
+import type { AdmittedJob } from './admission.ts';
 import { FolderCursor, readPages } from './cursor.ts';
 import { type JobEntry, parseEntry } from './entries.ts';
 import { PRIORITIES } from './keys.ts';
@@ -44,6 +46,8 @@ export interface Candidate {
   readonly firstSeenMs: number;
   /** The `hashSortKey` of the entry. */
   readonly shardHash: number;
+  /** Set for a job that is not in the index, because the claiming round admits it if these conditions hold. */
+  readonly admission?: readonly Condition[];
 }
 
 interface Lane {
@@ -96,9 +100,17 @@ export class ReadyIndex {
 
   /**
    * Returns the known entries of each lane, highest priority first. Stops after the first lane that has unread entries.
+   * The jobs that the worker is about to admit appear where they would be stored, in its own shard. They may be given
+   * only to a live view, because they would overtake unread entries (Q9 in SPEC.md).
    */
-  lanes(): readonly (readonly Candidate[])[] {
-    const sortedCandidates = [...this.#candidates.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
+  lanes(admittedJobs: readonly AdmittedJob[] = []): readonly (readonly Candidate[])[] {
+    const { keys, registration } = this.#scope;
+    const admitted = admittedJobs.map(({ entry, conditions }) => ({
+      ...this.#createCandidate(`${keys.lane(entry.priority)}${entry.sortKey}`, 0, entry),
+      shardHash: (registration.rank + 0.5) / registration.workerCount,
+      admission: conditions,
+    }));
+    const sortedCandidates = [...this.#candidates.values(), ...admitted].sort((a, b) => (a.key < b.key ? -1 : 1));
     const firstIncompleteLane = this.#lanes.findIndex(({ hasMore }) => hasMore);
     const visiblePriorities = firstIncompleteLane < 0 ? PRIORITIES : PRIORITIES.slice(0, firstIncompleteLane + 1);
     return visiblePriorities.map((priority) =>

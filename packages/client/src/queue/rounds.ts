@@ -9,7 +9,7 @@ import { type Condition, del, get, getWithLimits, key, type Operation, put } fro
 import type { Entry } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { asUrgent } from '../support/urgent.ts';
-import { Admission } from './admission.ts';
+import { Admission, type AdmittedJob, type GroupAdmission } from './admission.ts';
 import {
   cancellationKey,
   formatClaimList,
@@ -19,7 +19,7 @@ import {
   requeue,
   startedKey,
 } from './claims.ts';
-import { deleteJob, type JobEntry, jobExists, type Payload, parsePayload } from './entries.ts';
+import { deleteJob, type JobEntry, jobExists, type Payload, parsePayload, putEntry } from './entries.ts';
 import { releaseSlot, type WakeUp } from './groups.ts';
 import { assertInvariant } from './invariant.ts';
 import type { WorkerScope } from './maintenance-task.ts';
@@ -75,13 +75,15 @@ export interface Ack {
   readonly outcome: Outcome;
 }
 
+export type Candidates = readonly (Candidate & ListedJob)[];
+
 export interface Round {
   /** The jobs to ack. Each dead-lettered job adds a condition, which counts toward the transaction's size limit. */
   readonly acks: readonly Ack[];
   /** Running jobs whose start is not recorded yet. */
   readonly unrecordedStarts: readonly Claim[];
-  /** The jobs to try to claim. */
-  readonly candidates: readonly (Candidate & ListedJob)[];
+  /** Returns the jobs to try to claim, which may include those that the acks admit. The last result counts. */
+  readonly chooseCandidates: (admittedJobs: readonly AdmittedJob[]) => Candidates;
   readonly status: WorkerStatus;
   /** With a backlog, the payloads are read beside the next page of the index, which costs no extra round trip. */
   readonly hasBacklog: boolean;
@@ -105,17 +107,28 @@ export class RoundWriter {
   }
 
   /** Resolves with the claims that succeeded. Retries until the round commits or the registration is lost. */
-  async commit({ acks, unrecordedStarts, candidates, status, hasBacklog }: Round): Promise<readonly Claim[]> {
+  async commit({ acks, unrecordedStarts, chooseCandidates, status, hasBacklog }: Round): Promise<readonly Claim[]> {
     const { keys, registration } = this.#scope;
     const { name, lease } = registration;
     const operations = unrecordedStarts.map(({ claimList, position }) => put(startedKey(claimList.key, position), ''));
     if (status !== this.#reportedStatus) operations.push(put(`${keys.workers}${name}`, status, { lease }));
     const listKey = `${keys.claims}${name}/${this.#roundNumber.toString(36)}/`;
-    if (candidates.length > 0) operations.push(this.#buildClaim(listKey, candidates, hasBacklog));
+    let candidates: Candidates = [];
     let entries: readonly Entry[] | null = null;
     while (entries === null) {
-      const [deadLetters, ackOperations] = await Promise.all([this.#buildDeadLetters(acks), this.#buildAcks(acks)]);
-      const allOperations = [...deadLetters.operations, ...ackOperations, ...operations];
+      const [deadLetters, { ackOperations, admissions }] = await Promise.all([
+        this.#buildDeadLetters(acks),
+        this.#buildAcks(acks),
+      ]);
+      candidates = chooseCandidates(admissions.flatMap(({ jobs }) => jobs));
+      const claimedEntries = new Set(candidates.map(({ entry }) => entry));
+      const allOperations = [
+        ...deadLetters.operations,
+        ...ackOperations,
+        ...admissions.map((admission) => admission.build(claimedEntries)),
+        ...operations,
+        ...(candidates.length > 0 ? [this.#buildClaim(listKey, candidates, hasBacklog)] : []),
+      ];
       entries = await this.#send(deadLetters.conditions, allOperations, listKey);
     }
     const entriesByKey = new Map(entries.map((each) => [each.key, each]));
@@ -175,24 +188,34 @@ export class RoundWriter {
   }
 
   /** Each job is claimed independently, so that losing one to another worker does not fail the rest. */
-  #buildClaim(listKey: string, candidates: Round['candidates'], hasBacklog: boolean): Operation {
+  #buildClaim(listKey: string, candidates: Candidates, hasBacklog: boolean): Operation {
     const { context, keys } = this.#scope;
     const isNotPaused = key(keys.paused).isAbsent();
     const putList = put(listKey, formatClaimList(candidates, context.clock.wallMs()));
-    const isUnclaimed = ({ key: name, revision }: Candidate) => compare(name, 'mod', 'equal', revision);
+    const isAvailable = ({ key: name, revision, admission }: Candidate) =>
+      admission ?? [compare(name, 'mod', 'equal', revision)];
+    // The jobs that this round admits wait in the index during a pause.
+    const onPause = packOperations(
+      candidates.flatMap(({ entry, admission }) =>
+        admission ? when(admission, [putEntry(keys.lane(entry.priority), entry)]) : [],
+      ),
+    );
     const first = candidates[0] as Candidate;
     // The transaction reads back the keys that it writes, to reveal which branches ran. Reading single keys is much
     // cheaper than reading the list's range.
     const listOperations = [putList, getWithLimits(listKey, { keysOnly: true })];
     const readsPayloads = !hasBacklog && candidates.length <= MAX_PAYLOADS_IN_CLAIM;
-    const take = ({ key: name, entry }: Candidate): Operation[] =>
-      readsPayloads && entry.bytes === undefined ? [del(name), get(`${keys.payloads}${entry.job}`)] : [del(name)];
-    if (candidates.length === 1) return when([isNotPaused, isUnclaimed(first)], [...listOperations, ...take(first)]);
+    const take = ({ key: name, entry, admission }: Candidate): Operation[] => [
+      ...(admission ? [] : [del(name)]),
+      ...(readsPayloads && entry.bytes === undefined ? [get(`${keys.payloads}${entry.job}`)] : []),
+    ];
+    if (candidates.length === 1)
+      return when([isNotPaused, ...isAvailable(first)], [...listOperations, ...take(first)], onPause);
     const claims = candidates.map((candidate, position) => {
       const marker = markerKey(listKey, position);
-      return when([isUnclaimed(candidate)], take(candidate), [put(marker, ''), get(marker)]);
+      return when(isAvailable(candidate), take(candidate), [put(marker, ''), get(marker)]);
     });
-    return when([isNotPaused], packOperations([...listOperations, ...claims]));
+    return when([isNotPaused], packOperations([...listOperations, ...claims]), onPause);
   }
 
   /**
@@ -219,7 +242,7 @@ export class RoundWriter {
     return { conditions, operations };
   }
 
-  async #buildAcks(acks: readonly Ack[]): Promise<Operation[]> {
+  async #buildAcks(acks: readonly Ack[]): Promise<{ ackOperations: Operation[]; admissions: GroupAdmission[] }> {
     const { keys, sortKeys, registration } = this.#scope;
     const operations = this.#emptyLists.map((prefix) => del({ prefix }));
     const slotReleases: WakeUp[] = [];
@@ -246,9 +269,9 @@ export class RoundWriter {
         else operations.push(...releaseSlot(keys, sortKeys, entry));
       }
     }
-    if (slotReleases.length > 0)
-      operations.push(...(await this.#admission.prepare(slotReleases, registration.heldKey.leaseLostSignal)));
-    return operations;
+    const admissions =
+      slotReleases.length > 0 ? await this.#admission.prepare(slotReleases, registration.heldKey.leaseLostSignal) : [];
+    return { ackOperations: operations, admissions };
   }
 
   /**

@@ -117,9 +117,14 @@ class Scheduler {
       const { group, released = 0 } = parseObject<WakeUp>(entry) ?? {};
       return group === undefined ? [] : [{ group, released }];
     });
+    const admissions = await this.#admission.prepare(
+      wakeUps,
+      this.#scope.signal,
+      this.scale.apply(MAX_GROUP_CONCURRENCY),
+    );
     return this.#commitOnce(
       triggerEntries,
-      await this.#admission.prepare(wakeUps, this.#scope.signal, this.scale.apply(MAX_GROUP_CONCURRENCY)),
+      admissions.map((admission) => admission.build()),
     );
   }
 

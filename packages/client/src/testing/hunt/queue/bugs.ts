@@ -261,23 +261,21 @@ function isClaimList(key: string): boolean {
 
 /**
  * Gives each admitted job the timestamp at which it was added. This relies on the order of an admission's writes:
- * delete the backlog entry, put the index entry, then record the new sort key.
+ * delete the backlog entry, record the new sort key, and later put the index entry or the claim.
  */
 function backdateAdmissions(): BugInjection {
   let addTimestamp: string | null = null;
-  const backdate = (sortKey: string): string => `${addTimestamp}${sortKey.slice(addTimestamp?.length)}`;
+  const backdated = new Map<string, string>();
+  const backdate = (text: string): string => text.replaceAll(/[^/"]+/g, (part) => backdated.get(part) ?? part);
   return rewriteWrites(({ type, key, value }) => {
-    if (type === 'put' && addTimestamp !== null && key.startsWith(KEYS.readyIndex)) {
-      const sortKey = extractSortKey(key);
-      return [put(`${key.slice(0, -sortKey.length)}${backdate(sortKey)}`, value)];
-    }
-    const sortKeyWrite =
-      type === 'put' && addTimestamp !== null && key.startsWith(KEYS.newSortKeys)
-        ? [put(key, backdate(value))]
-        : undefined;
+    if (type === 'put' && addTimestamp !== null && key.startsWith(KEYS.newSortKeys))
+      backdated.set(value, `${addTimestamp}${value.slice(addTimestamp.length)}`);
     addTimestamp =
       type === 'delete' && key.startsWith(KEYS.backlog) ? formatTime(parseTimestamp(extractSortKey(key))) : null;
-    return sortKeyWrite;
+    const prefixes = [KEYS.newSortKeys, KEYS.readyIndex, KEYS.claims];
+    return type === 'put' && prefixes.some((prefix) => key.startsWith(prefix))
+      ? [put(backdate(key), backdate(value))]
+      : undefined;
   });
 }
 
