@@ -12,7 +12,7 @@ export interface BenchOptions {
   /** Number of busy-loop processes that compete for CPU during `idle`. */
   readonly busy: number;
   /**
-   * Selects which result rows to measure in the `cpu-ratio`, `overload`, `registers`, `simulator` or `size` benchmark.
+   * Selects which result rows to measure in the `cpu-ratio`, `features`, `overload`, `registers`, `simulator` or `size` benchmark.
    * Empty means all.
    */
   readonly rows: readonly string[];

@@ -7,6 +7,7 @@ import { benchBalancer, formatBalancer } from './balancer.ts';
 import { benchClocks, formatClocks } from './clocks.ts';
 import { benchConsensus, formatConsensusTable } from './consensus.ts';
 import { benchEmbedded, formatEmbeddedTable } from './embedded.ts';
+import { benchFeatures, formatFeatures } from './features/features.ts';
 import { benchElections, formatElections } from './figure-16.ts';
 import { benchCpuRatio, formatCpuRatioTable } from './kv/cpu-ratio.ts';
 import { benchFailover, formatFailoverTable } from './kv/failover.ts';
@@ -48,6 +49,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   ['kv', { isDefault: true, run: createRunner(benchKv, formatKvTable) }],
   ['cpu-ratio', { isDefault: false, run: createRunner(benchCpuRatio, formatCpuRatioTable) }],
   ['embedded', { isDefault: true, run: createRunner(benchEmbedded, formatEmbeddedTable) }],
+  ['features', { isDefault: false, run: createRunner(benchFeatures, formatFeatures) }],
   ['sqlite', { isDefault: false, run: createRunner(benchSqlite, formatSqliteTable) }],
   ['consensus', { isDefault: false, run: createRunner(benchConsensus, formatConsensusTable) }],
   ['registers', { isDefault: false, run: (print, _, options) => runRegistersBenchmarks(logProgress, print, options) }],

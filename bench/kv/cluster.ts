@@ -137,10 +137,19 @@ export function listContenders(against: string | null): Pick<ClusterOptions, 'na
 
 /** User and system time of a process since it was started. */
 export function readCpuMs(pid: number): number {
+  return readTimesMs(pid, 11);
+}
+
+/** User and system time of this process's children that have ended. */
+export function readChildrenCpuMs(): number {
+  return readTimesMs(process.pid, 13);
+}
+
+function readTimesMs(pid: number, firstField: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   // Skips the command name, which may contain any character.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) * TICK_MS;
+  return (Number(fields[firstField]) + Number(fields[firstField + 1])) * TICK_MS;
 }
 
 /** `VmRSS` is the present size, and `VmHWM` its peak. */

@@ -1,0 +1,99 @@
+/** The job queue, through a client. */
+import type { Job, Queue } from '@polder/client';
+import { drawText, type Feature, type Features, inParallel, PATIENT, type Trial, times } from './feature.ts';
+
+type JobOptions = (trial: Trial, index: number) => { id?: string; key?: string; replace?: boolean; after?: number };
+
+const CALLS = 20;
+const plain: JobOptions = () => ({});
+const withId: JobOptions = (_, index) => ({ id: `job-${index}` });
+const replacing: JobOptions = (_, index) => ({ id: `job-${index}`, replace: true });
+const withKey =
+  (keyCount: number): JobOptions =>
+  ({ below }) => ({ key: `key-${below(keyCount)}` });
+
+async function addAll(trial: Trial, options: JobOptions): Promise<Queue<string>> {
+  const queue = trial.store.queue<string>(trial.name);
+  await queue.addAll(times(trial.size, (index) => ({ value: drawText(trial), ...options(trial, index) })));
+  return queue;
+}
+
+/** Works until the handler has ended `count` times. */
+async function work(
+  queue: Queue<string>,
+  count: number,
+  handle?: (job: Job<string>) => Promise<unknown>,
+): Promise<void> {
+  const stop = new AbortController();
+  let failure: unknown;
+  let ended = 0;
+  const handleAndCount = async (job: Job<string>): Promise<void> => {
+    await handle?.(job).catch((error: unknown) => (failure = error));
+    if (++ended === count) stop.abort();
+  };
+  await queue.work(handleAndCount, { concurrency: 16, signal: stop.signal });
+  if (failure !== undefined) throw failure;
+}
+
+const adding = (size: number, options: JobOptions): Feature => ({
+  size,
+  unit: 'job',
+  prepare: (trial) => () => addAll(trial, options),
+});
+
+/** Times a call on a queue that has `size` waiting jobs. */
+const onBacklog = (
+  size: number,
+  options: JobOptions,
+  call: (queue: Queue<string>, trial: Trial) => Promise<unknown>,
+): Feature => ({
+  size,
+  unit: 'job',
+  prepare: (trial) => addAll(trial, options).then((queue) => () => call(queue, trial)),
+});
+
+const draining = (size: number, options: JobOptions, handle?: Parameters<typeof work>[2]): Feature =>
+  onBacklog(size, options, (queue, trial) => work(queue, trial.size, handle));
+
+const querying = (call: (queue: Queue<string>, trial: Trial) => Promise<unknown>): Feature => ({
+  ...onBacklog(100, withId, (queue, trial) => inParallel(CALLS, 1, () => call(queue, trial))),
+  unit: 'call',
+  units: CALLS,
+});
+
+export const QUEUE_FEATURES: Features = {
+  'queue-add': {
+    size: 100,
+    unit: 'job',
+    prepare(trial) {
+      const queue = trial.store.queue(trial.name);
+      return () => inParallel(trial.size, trial.size, () => queue.add(drawText(trial)));
+    },
+  },
+  'queue-add-ids': adding(100, withId),
+  'queue-add-keys': adding(100, withKey(100)),
+  'queue-add-replace': adding(20, replacing),
+  'queue-replace-waiting': onBacklog(20, withId, (_, trial) => addAll(trial, replacing)),
+  'queue-work': draining(100, plain),
+  'queue-work-delayed': draining(50, ({ below }) => ({ after: 1 + below(100) })),
+  'queue-work-100-keys': draining(50, withKey(100)),
+  'queue-work-one-key': draining(5, withKey(1)),
+  'queue-three-steps': draining(5, plain, async (job) => {
+    for (const name of ['reserve', 'charge']) await job.step(name, () => job.value);
+    await job.transact('book', (t) => t.put(`orders/${job.id}`, 'paid'));
+  }),
+  'queue-steps-of-one-job': {
+    size: 2,
+    unit: 'step',
+    async prepare(trial) {
+      const queue = await addAll({ ...trial, size: 1 }, plain);
+      return () =>
+        work(queue, 1, async (job) =>
+          inParallel(trial.size, 1, (index) => job.step(`step-${index}`, () => drawText(trial))),
+        );
+    },
+  },
+  'queue-status': querying((queue) => queue.status(PATIENT)),
+  'queue-get': querying((queue, { below, size }) => queue.get(`job-${below(size)}`, PATIENT)),
+  'queue-cancel-all': onBacklog(100, plain, (queue) => queue.cancelAll(PATIENT)),
+};
