@@ -76,8 +76,8 @@ interface WaiterEntry {
 /** The waiter's own key, and the newest keys under the prefix. */
 type LineReads = readonly [own: RangeResult, line: RangeResult];
 
-/** Beyond this many keys, one watch of the whole line costs less than a watch for each. */
-const MAX_KEY_WATCHES = 16;
+/** Beyond this many keys, it costs less to read and watch the whole line than to watch each key. */
+const MAX_KEY_WATCHES = 8;
 
 class Waiter {
   readonly #context: RecipeContext;
@@ -97,9 +97,8 @@ class Waiter {
   /** Resolves with this waiter's entry when it may hold the lock, or with null if its key was deleted. */
   async waitUntilAcquired(signal: AbortSignal): Promise<WaiterEntry | null> {
     const { holders = 1, isTryOnly = false } = this.#options;
-    // This waiter and its nearest predecessors. By the time that fewer than `holders` of those are left, the earlier
-    // ones have usually gone, too.
-    const limit = 2 * holders;
+    // This waiter cannot acquire while its nearest `holders` predecessors are there.
+    const limit = holders <= MAX_KEY_WATCHES ? holders + 1 : 0;
     let [own, line] = await this.#join(limit, signal);
     for (;;) {
       const [ownEntry] = own.entries;
