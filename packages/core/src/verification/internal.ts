@@ -13,6 +13,8 @@ export { OBSERVATION_WINDOW_US, OUTAGE_FAULTS } from './protocols/comparison/mea
 export { PAXOS_BUGS } from './protocols/paxos/bugs/bugs.ts';
 export { generalPaxos, paxosStorm } from './protocols/paxos/searches.ts';
 export { longPbft, PBFT_BUGS } from './protocols/pbft/index.ts';
+export type { PbftProcess } from './protocols/pbft/process.ts';
+export { describeRequest } from './protocols/pbft/protocol.ts';
 export { generalPbft } from './protocols/pbft/searches.ts';
 export type { PlannedRequests } from './protocols/plan/measurements.ts';
 export { missProbability, type WarsReplica } from './protocols/plan/pbs.ts';

@@ -4,8 +4,6 @@ import type { Protocol, ProtocolTypes, Spec } from '@polder/core/simulation';
 export interface MemberObserver {
   /** Called when a frame has been handed to the network. */
   onSent(from: number, to: number, frame: Uint8Array): void;
-  /** Called before a member handles a frame. */
-  onReceived(member: number, frame: Uint8Array): void;
   /** Called when a member sets its single timer, with the delay in microseconds. */
   onTimerSet(member: number, delayUs: number): void;
   /** Called when a member has processed a batch of input. */
@@ -50,11 +48,6 @@ function instrumentProtocol<Types extends ProtocolTypes>(
         const { disk, random } = world;
         const observedWorld = { disk, random, network: { send }, clock: { ...clock, wakeAt } };
         const process = create({ ...environment, world: observedWorld });
-        const onFrame = process.onFrame.bind(process);
-        process.onFrame = (from, frame) => {
-          getObserver()?.onReceived(member, frame);
-          onFrame(from, frame);
-        };
         const processBatch = process.turn.bind(process);
         process.turn = () => {
           processBatch();

@@ -15,6 +15,7 @@ import {
 import { formatCommand, formatEntries } from './entry-text.ts';
 import { createTracingOptions } from './instrumented-store.ts';
 import type { MessageLabel } from './recorder.ts';
+import { readStoreLog } from './replica-log.ts';
 
 type BugHooks = NonNullable<PaxosSimulationOptions['bugHooks']>;
 
@@ -37,6 +38,7 @@ export const engine: Engine = {
       paxos: ({ getRecorder }) => generalPaxos(createPaxosOptions(getRecorder)) as unknown as AnyScenario,
       'paxos-storm': ({ getRecorder }) => paxosStorm(createPaxosOptions(getRecorder)) as unknown as AnyScenario,
     }),
+  readLog: readStoreLog,
   getQuorumRule: () => ({ electedBy: 'promise' }),
   labelMessage: (frame, sender) => labelMessage(decodeFrame(paxosCodec, frame).message, sender),
 };

@@ -8,6 +8,7 @@ import { type AnySpec, CLIENT_COUNT, type Engine, type Instrumentation, LATENCY,
 import { formatCommand, formatEntries } from './entry-text.ts';
 import { createTracingOptions } from './instrumented-store.ts';
 import type { MessageLabel } from './recorder.ts';
+import { readStoreLog } from './replica-log.ts';
 
 /** Returns simulation options that make the members report to the recorder. */
 export const createRaftOptions = ({ getRecorder, bug }: Instrumentation): RaftSimulationOptions => {
@@ -41,6 +42,7 @@ export const ONLY_ELECTION_SAFETY: ReadonlySet<string> = new Set(['Election Safe
 
 export const engine: Engine = {
   createCluster: (members, instrumentation) => createCluster(members, instrumentation) as unknown as AnySpec,
+  readLog: readStoreLog,
   loadCampaigns: async () => (await import('./raft-campaigns.ts')).campaigns,
   labelMessage: (frame, sender, _, __, receiver) =>
     labelMessage(decodeFrame(raftCodec, frame).message, sender, receiver),

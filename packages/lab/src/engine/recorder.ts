@@ -3,6 +3,8 @@ import type { HistoryEvent } from '@polder/core/checkers';
 import { printableText } from '@polder/core/clocks/internal';
 import type { Fault, Json, ProtocolTypes, QueuedFrame, RaftTypes, Run } from '@polder/core/simulation';
 import {
+  countUntil,
+  entryKey,
   type FieldRow,
   type Link,
   type LogEntry,
@@ -17,6 +19,7 @@ import {
   type TimelineMarker,
 } from '../run/recording.ts';
 import type { MemberObserver } from './member-observer.ts';
+import { MAX_LOG_ENTRIES, type ReplicaLog } from './replica-log.ts';
 
 /** The label and colour of a message. */
 export interface MessageLabel {
@@ -36,8 +39,8 @@ export interface ProtocolAdapter {
     content: Json,
     receiver: MemberState,
   ) => MessageLabel;
-  /** Returns the entries in a message. Needed for protocols whose members do not report their logs to the recorder. */
-  readonly extractEntries?: (content: Json) => readonly LogEntry[];
+  /** Reads the log of a member's process. Protocols without a log have no such function. */
+  readonly readLog?: (process: object) => ReplicaLog;
   /** The quorum rule for a cluster of this size. Default: a majority of votes. */
   readonly getQuorumRule?: (members: number) => QuorumRule;
   /** Whether the cluster diagram shows the members' states as text. */
@@ -52,12 +55,11 @@ type Mutable<Part> = {
 };
 type Configuration = RaftTypes['status']['configuration'];
 type Status = ProtocolTypes['status'] &
-  Partial<Pick<MemberState, 'role' | 'term' | 'leader' | 'commitIndex' | 'log' | 'state'>> & {
+  Partial<Pick<MemberState, 'role' | 'term' | 'leader' | 'commitIndex' | 'state'>> & {
     readonly configuration?: Configuration;
+    readonly phase?: string;
   };
 
-/** How many log entries per member are kept for display. */
-const MAX_LOG_ENTRIES = 16;
 /** Maximum characters in one line of a member's state. */
 const MAX_LINE_LENGTH = 300;
 /** The fraction of its path that a lost message travels on screen before it disappears. */
@@ -69,7 +71,8 @@ export class Recorder implements MemberObserver {
   readonly #adapter: ProtocolAdapter;
   #pendingPart = createEmptyPart();
   #states: MemberState[];
-  #commitIndex = 0;
+  /** Each entry as the first member to commit it had it, in the order of the log. */
+  #commits: { readonly atUs: number; readonly entry: LogEntry }[] = [];
   #typicalLatencyUs = 1_000;
   /** How many steps of the run are recorded. */
   #recordedSteps = 0;
@@ -86,7 +89,7 @@ export class Recorder implements MemberObserver {
       if (quorumRule !== undefined) for (const id of getRun().simulation.ids) this.#updateState(id, { quorumRule });
       for (const id of getRun().simulation.ids) this.#recordMember(id);
     } else {
-      this.#commitIndex = parent.#commitIndex;
+      this.#commits = [...parent.#commits];
       this.#typicalLatencyUs = parent.#typicalLatencyUs;
       this.#recordedSteps = parent.#recordedSteps;
     }
@@ -150,7 +153,7 @@ export class Recorder implements MemberObserver {
     this.takePart();
     this.recording.truncate(this.#nowUs);
     this.#states = this.#statesAt(this.#nowUs);
-    this.#commitIndex = this.recording.markers.reduce((maxIndex, { index }) => Math.max(maxIndex, index), 0);
+    this.#commits = this.#commits.filter(({ atUs }) => atUs <= this.#nowUs);
     this.#recordedSteps = this.#getRun().simulation.steps;
     this.#isApplyingChange = true;
     applyChange();
@@ -207,13 +210,6 @@ export class Recorder implements MemberObserver {
       fields: fieldRows,
       ...appearance,
     });
-    for (const entry of this.#adapter.extractEntries?.(content) ?? []) this.onEntry(from, entry);
-  }
-
-  onReceived(member: number, frame: Uint8Array): void {
-    const { extractEntries } = this.#adapter;
-    if (extractEntries === undefined || !this.#isNewStep) return;
-    for (const entry of extractEntries(this.#decode(frame).content)) this.onEntry(member, entry);
   }
 
   #decode(frame: Uint8Array): { readonly kind: string; readonly content: Json } {
@@ -249,6 +245,7 @@ export class Recorder implements MemberObserver {
       this.#pendingPart.partitions.push({ atUs, links });
     }
     if (fault.type === 'crash') this.#updateState(member, { up: false, role: 'follower', leader: 0, votes: [] });
+    if (fault.type === 'wipe') this.#updateState(member, { log: [], commitIndex: 0 });
     this.#addMarker('fault', member, fault.type === 'control' ? fault.command.type : fault.type);
   }
 
@@ -268,20 +265,6 @@ export class Recorder implements MemberObserver {
     if (!this.#isNewStep) return;
     const { votes } = this.#states[candidate] ?? NEW_MEMBER;
     if (!votes.includes(voter)) this.#updateState(candidate, { votes: [...votes, voter] });
-  }
-
-  /** Called when a member appends an entry to its log, replacing any entries from that index on. */
-  onEntry(member: number, entry: LogEntry): void {
-    if (!this.#isNewStep) return;
-    const { log } = this.#states[member] ?? NEW_MEMBER;
-    if (log.some(({ index, term }) => index === entry.index && term === entry.term)) return;
-    const prefix = log.filter(({ index }) => index < entry.index);
-    this.#updateState(member, { log: [...prefix, entry].slice(-MAX_LOG_ENTRIES) });
-  }
-
-  /** Called with the log that a member finds on its disk when it starts. */
-  onRecovered(member: number, log: readonly LogEntry[]): void {
-    if (this.#isNewStep) this.#updateState(member, { log: log.slice(-MAX_LOG_ENTRIES) });
   }
 
   // ── states ──────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -308,7 +291,9 @@ export class Recorder implements MemberObserver {
     if (status === null) return this.#updateState(member, { up, paused, role: 'follower', leader: 0, votes: [] });
     const state = this.#adapter.toMemberState?.({ ...status }) ?? status;
     const { role = status.leads === true ? 'leader' : 'follower', term = 0, leader = 0, commitIndex = 0 } = state;
-    const { log = previous.log, state: lines } = state;
+    const { state: lines } = state;
+    // A member that is starting has not read its log yet.
+    const log = status.phase === 'running' ? this.#readLog(simulatedMember.process as object, previous) : previous.log;
     const isCandidate = role === 'candidate' || role === 'precandidate';
     // A Paxos candidate adopts its new ballot only when it has the others' promises.
     const isNewTerm = term !== previous.term && previous.quorumRule?.electedBy !== 'promise';
@@ -331,6 +316,22 @@ export class Recorder implements MemberObserver {
     if (isNewElection) this.#addMarker('election', member, role);
     if (role === 'leader' && previous.role !== 'leader') this.#addMarker('elected', member, `term ${term}`);
     this.#recordCommits(member, commitIndex);
+  }
+
+  /** The entries that a snapshot has replaced stay in the picture, because the member still has their effect. */
+  #readLog(process: object, previous: MemberState): readonly LogEntry[] {
+    const { snapshotIndex = 0, entries = [] } = this.#adapter.readLog?.(process) ?? {};
+    const ownEntries = previous.log.filter(({ index }) => index <= previous.commitIndex);
+    const replacedEntries = this.#commits
+      .slice(
+        0,
+        countUntil(this.#commits, snapshotIndex, ({ entry }) => entry.index),
+      )
+      .slice(-MAX_LOG_ENTRIES)
+      // With an injected bug, members can commit different entries at one index.
+      .map(({ entry }) => ownEntries.find(({ index }) => index === entry.index) ?? entry);
+    const log = [...replacedEntries, ...entries].slice(-MAX_LOG_ENTRIES);
+    return log.map((entry) => previous.log.find((each) => entryKey(each) === entryKey(entry)) ?? entry);
   }
 
   #formatState(status: ProtocolTypes['status']): readonly string[] {
@@ -357,13 +358,12 @@ export class Recorder implements MemberObserver {
   }
 
   #recordCommits(member: number, commitIndex: number): void {
-    if (commitIndex <= this.#commitIndex) return;
-    const { log } = this.#states[member] ?? NEW_MEMBER;
-    for (const { index, text } of log) {
-      if (index > this.#commitIndex && index <= commitIndex && text !== '')
-        this.#addMarker('saved', member, text, index);
+    const lastIndex = this.#commits.at(-1)?.entry.index ?? 0;
+    for (const entry of (this.#states[member] ?? NEW_MEMBER).log) {
+      if (entry.index <= lastIndex || entry.index > commitIndex) continue;
+      this.#commits.push({ atUs: this.#nowUs, entry });
+      if (entry.text !== '') this.#addMarker('saved', member, entry.text, entry.index);
     }
-    this.#commitIndex = commitIndex;
   }
 
   #updateState(member: number, updates: Partial<MemberState>): void {

@@ -15,6 +15,11 @@ export interface LogEntry {
   readonly text: string;
 }
 
+/** Identifies an entry. A Byzantine leader can give two replicas different writes for one index and term. */
+export function entryKey({ index, term, text }: LogEntry): string {
+  return `${index}:${term}:${text}`;
+}
+
 /** A member's state from `atUs` until its next change. */
 export interface MemberState {
   readonly atUs: number;

@@ -1,6 +1,7 @@
 /** A scene is the state of a run at one point in time, in the form that views draw. */
 import type { Fault } from '@polder/core/simulation';
 import {
+  entryKey,
   type Link,
   type LogEntry,
   latestAt,
@@ -233,10 +234,6 @@ function committedEntries(states: readonly (MemberState | null)[]): ReadonlySet<
     for (const entry of state?.log ?? []) if (entry.index <= (state?.commitIndex ?? 0)) committed.add(entryKey(entry));
   }
   return committed;
-}
-
-function entryKey({ index, term }: LogEntry): string {
-  return `${index}:${term}`;
 }
 
 /** Whether the member is a voter. Non-voters never start an election. */

@@ -12,8 +12,7 @@ import {
   scenario,
 } from '@polder/core/simulation';
 import { LATENCY, TIMING } from '../../../../engine/engine.ts';
-import { createTracingOptions, type StoreTracer } from '../../../../engine/instrumented-store.ts';
-import type { LogEntry } from '../../../../run/recording.ts';
+import { readStoreLog } from '../../../../engine/replica-log.ts';
 import { memberName } from '../../../../run/scene.ts';
 import { FAULT_MIXES } from '../../../zoo/scenarios/faults.ts';
 import { SLOW_DISKS, WRITE_ONLY_WORKLOAD } from '../../../zoo/scenarios/store.ts';
@@ -121,22 +120,16 @@ function findFailures(test: Test): readonly boolean[] {
 }
 
 type BugHooks = NonNullable<RaftSimulationOptions['bugHooks']>;
-type Tracer = StoreTracer & { readonly onStep: (run: Run<RaftTypes>) => void };
 
 /** Runs a seed until the end of the timeline, or until a leader lacks a committed entry. */
-function runSeed({ bug, faults }: Test, seed: number, tracer?: Tracer): Run<RaftTypes> {
+function runSeed({ bug, faults }: Test, seed: number, onStep?: (run: Run<RaftTypes>) => void): Run<RaftTypes> {
   const caughtBy = BUGS.find(({ id }) => id === bug)?.caughtBy;
   const injectedBug = caughtBy !== undefined && 'raft' in caughtBy ? caughtBy.raft : undefined;
   if (bug !== null && injectedBug === undefined) throw new Error(`The zoo has no bug "${bug}" for Raft.`);
   const bugHooks: BugHooks = { ...createEmptyBugHooks(), ...injectedBug };
-  const options = createTracingOptions(
-    () => tracer ?? null,
-    () => false,
-    bugHooks,
-  );
   const { spec } = scenario<RaftTypes>({
     name: 'lesson',
-    replicas: () => raft(5, { timing: TIMING, ...options }),
+    replicas: () => raft(5, { timing: TIMING, bugHooks }),
     mayStop: true,
     clients: CLIENTS,
     latency: LATENCY,
@@ -149,14 +142,15 @@ function runSeed({ bug, faults }: Test, seed: number, tracer?: Tracer): Run<Raft
     .faults(...(faults === 'none' ? [] : FAULT_MIXES[faults]))
     .always(raft.leaderCompleteness);
   const run = new Run(spec, seed);
-  for (let isRunning = true; isRunning && run.simulation.nowUs < DURATION_MS * 1_000; tracer?.onStep(run))
+  for (let isRunning = true; isRunning && run.simulation.nowUs < DURATION_MS * 1_000; onStep?.(run))
     isRunning = run.step();
   return run;
 }
 
 function traceSeed(test: Test, seed: number): { readonly track: Track; readonly hash: string } {
   const states = new Map<number, StateBand['states'][number][]>();
-  const logs = new Map<number, readonly LogEntry[]>();
+  /** The log index that each write had last. */
+  const indexes = new Map<string, number>();
   const onStep = (currentRun: Run<RaftTypes>): void => {
     for (const id of currentRun.simulation.ids) {
       const memberStates = states.get(id) ?? [];
@@ -164,14 +158,11 @@ function traceSeed(test: Test, seed: number): { readonly track: Track; readonly 
       if (memberStates.at(-1)?.state !== state)
         memberStates.push({ fromMs: currentRun.simulation.nowUs / 1_000, state });
       states.set(id, memberStates);
+      const { process } = currentRun.simulation.member(id);
+      for (const { text, index } of process === null ? [] : readStoreLog(process).entries) indexes.set(text, index);
     }
   };
-  const run = runSeed(test, seed, {
-    onStep,
-    onVote: () => {},
-    onRecovered: (id, entries) => logs.set(id, entries),
-    onEntry: (id, entry) => logs.set(id, [...(logs.get(id) ?? []).filter(({ index }) => index < entry.index), entry]),
-  });
+  const run = runSeed(test, seed, onStep);
   const { violation } = run;
   const atMs = violation === null ? DURATION_MS : violation.atUs / 1_000;
   const text =
@@ -184,8 +175,12 @@ function traceSeed(test: Test, seed: number): { readonly track: Track; readonly 
   const getTerm = (id: number): number => run.simulation.member(id).status()?.term ?? 0;
   const leaders = run.simulation.ids.filter((id) => run.simulation.member(id).status()?.leads === true);
   const [newLeader = 0] = leaders.sort((a, b) => getTerm(b) - getTerm(a));
-  const isLost = (value: unknown): boolean =>
-    violation !== null && logs.get(newLeader)?.some((entry) => entry.text === `x=${String(value)}`) !== true;
+  const isLost = (value: unknown): boolean => {
+    if (violation === null) return false;
+    const { snapshotIndex, entries } = readStoreLog(run.simulation.member(newLeader).process as object, Infinity);
+    const write = `x=${String(value)}`;
+    return (indexes.get(write) ?? Infinity) > snapshotIndex && !entries.some((entry) => entry.text === write);
+  };
   const rowGroups = [{ name: 'writes', rowCount: CLIENTS }];
   const counters = [
     { kind: 'call', outcome: 'answered', text: 'writes saved' },
