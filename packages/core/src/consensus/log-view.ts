@@ -10,6 +10,8 @@ export interface LogView {
   /** `isProposal` is false for the entries that a leader creates itself. */
   readonly listEntries: () => readonly (Omit<Entry, 'origin'> & {
     readonly isProposal: boolean;
+    /** A proposal that was sent again can be in the log twice, with the same origin. It is applied once. */
+    readonly origin?: Entry['origin'];
     readonly committed: boolean;
   })[];
 }
@@ -23,9 +25,9 @@ export function viewEntries(
   const listEntries = () =>
     Array.from({ length: lastIndex - firstIndex + 1 }, (_, offset) => findEntry(firstIndex + offset) ?? [])
       .flat()
-      .map(({ origin, ...entry }) => ({
+      .map((entry) => ({
         ...entry,
-        isProposal: origin !== null,
+        isProposal: entry.origin !== null,
         committed: entry.index <= commitIndex,
       }));
   return { votedFor, snapshotIndex: firstIndex - 1, lastIndex, listEntries };

@@ -19,7 +19,7 @@ import {
   type TimelineMarker,
 } from '../run/recording.ts';
 import type { MemberObserver } from './member-observer.ts';
-import { MAX_LOG_ENTRIES, type ReplicaLog } from './replica-log.ts';
+import { type ReplicaLog } from './replica-log.ts';
 
 /** The label and colour of a message. */
 export interface MessageLabel {
@@ -55,11 +55,13 @@ type Mutable<Part> = {
 };
 type Configuration = RaftTypes['status']['configuration'];
 type Status = ProtocolTypes['status'] &
-  Partial<Pick<MemberState, 'role' | 'term' | 'leader' | 'commitIndex' | 'state'>> & {
+  Partial<Pick<MemberState, 'role' | 'term' | 'leader' | 'commitIndex' | 'log' | 'state'>> & {
     readonly configuration?: Configuration;
     readonly phase?: string;
   };
 
+/** How many log entries per member are kept for display. */
+const MAX_LOG_ENTRIES = 16;
 /** Maximum characters in one line of a member's state. */
 const MAX_LINE_LENGTH = 300;
 /** The fraction of its path that a lost message travels on screen before it disappears. */
@@ -292,8 +294,7 @@ export class Recorder implements MemberObserver {
     const state = this.#adapter.toMemberState?.({ ...status }) ?? status;
     const { role = status.leads === true ? 'leader' : 'follower', term = 0, leader = 0, commitIndex = 0 } = state;
     const { state: lines } = state;
-    // A member that is starting has not read its log yet.
-    const log = status.phase === 'running' ? this.#readLog(simulatedMember.process as object, previous) : previous.log;
+    const log = state.log ?? this.#readLog(simulatedMember.process as object, status, previous);
     const isCandidate = role === 'candidate' || role === 'precandidate';
     // A Paxos candidate adopts its new ballot only when it has the others' promises.
     const isNewTerm = term !== previous.term && previous.quorumRule?.electedBy !== 'promise';
@@ -319,19 +320,18 @@ export class Recorder implements MemberObserver {
   }
 
   /** The entries that a snapshot has replaced stay in the picture, because the member still has their effect. */
-  #readLog(process: object, previous: MemberState): readonly LogEntry[] {
-    const { snapshotIndex = 0, entries = [] } = this.#adapter.readLog?.(process) ?? {};
-    const ownEntries = previous.log.filter(({ index }) => index <= previous.commitIndex);
-    const replacedEntries = this.#commits
-      .slice(
-        0,
-        countUntil(this.#commits, snapshotIndex, ({ entry }) => entry.index),
-      )
+  #readLog(process: object, { phase }: Status, previous: MemberState): readonly LogEntry[] {
+    // A member that is starting has not read its log yet.
+    if (this.#adapter.readLog === undefined || phase !== 'running') return previous.log;
+    const { snapshotIndex, entries } = this.#adapter.readLog(process);
+    const replacedCount = countUntil(this.#commits, snapshotIndex, ({ entry }) => entry.index);
+    const replaced = this.#commits.slice(Math.max(0, replacedCount - MAX_LOG_ENTRIES), replacedCount);
+    // An injected bug can overwrite an entry that the member has applied. Its state keeps the effect of the first.
+    const isKept = (own: LogEntry, entry: LogEntry): boolean =>
+      own.index === entry.index && (own.index <= previous.commitIndex || entryKey(own) === entryKey(entry));
+    return [...replaced.map(({ entry }) => entry), ...entries]
       .slice(-MAX_LOG_ENTRIES)
-      // With an injected bug, members can commit different entries at one index.
-      .map(({ entry }) => ownEntries.find(({ index }) => index === entry.index) ?? entry);
-    const log = [...replacedEntries, ...entries].slice(-MAX_LOG_ENTRIES);
-    return log.map((entry) => previous.log.find((each) => entryKey(each) === entryKey(entry)) ?? entry);
+      .map((entry) => previous.log.find((own) => isKept(own, entry)) ?? entry);
   }
 
   #formatState(status: ProtocolTypes['status']): readonly string[] {

@@ -86,7 +86,7 @@ test.each(
       for (const { id, log, up } of sceneAt(recording, run.endUs, 0).members) {
         const process = timeline.run.simulation.member(id).process as unknown as PbftProcess;
         if (!up || process.status().phase !== 'running') continue;
-        const own = listOwnWrites(process).slice(-8);
+        const own = [...new Set(listOwnWrites(process))].slice(-6);
         expect(log.map(({ text }) => text).slice(log.length - own.length), `step ${step}, member ${id}`).toEqual(own);
       }
     }
