@@ -59,6 +59,11 @@ interface BaseStep<StepCue, Observed> {
   readonly explanation: SentenceParts;
   /** Each claim in the step's text, with the check that verifies it against the run. */
   readonly claims: Readonly<Record<string, Check<Observed>>>;
+  /**
+   * Each phrase of the explanation that has numbers, with a function that reads them off the picture. It is null for a
+   * general statement, which is not about this run. Phrases of the caption and the question may be listed too.
+   */
+  readonly figures?: Readonly<Record<string, ((observed: Observed) => readonly number[]) | null>>;
 }
 
 /** Further reading. */

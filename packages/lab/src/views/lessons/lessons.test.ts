@@ -15,6 +15,7 @@ import { LESSONS } from './catalog.ts';
 import { decorateRunPair, planOtherRun } from './comparison.ts';
 import { computeSchedule } from './compute-schedule.ts';
 import { member, readResultAt } from './cues.ts';
+import { expectTrueFigures } from './figures.test-support.ts';
 import type { Lesson } from './lesson.ts';
 import { decorateScene, findRun } from './position.ts';
 
@@ -104,6 +105,7 @@ describe.each(clusterLessons.map((lesson) => [lesson.id, lesson] as const))('the
         falseClaims.map(([claim]) => claim),
         advice,
       ).toEqual([]);
+      expectTrueFigures(step, observed);
       const correctOptions = step.question.options.filter(([, isRight]) => isRight(observed));
       expect(
         correctOptions.map(([option]) => option),
@@ -134,9 +136,11 @@ describe.each(clusterLessons.map((lesson) => [lesson.id, lesson] as const))('the
           textsAtStart.join(),
           'No read result may be shown before the learner has answered the question',
         ).not.toMatch(/I get/);
-        for (const [value] of toPlainText(step.explanation).replaceAll('\u00a0', '').matchAll(/x=\d/g)) {
+        for (const [value] of `${step.question.prompt}${toPlainText(step.explanation)}`
+          .replaceAll(/\s/g, '')
+          .matchAll(/x=\d/g)) {
           const isInLog = end.members.some(({ log }) => log.some((entry) => entry.text === value));
-          if (isInLog) expect(textsAtEnd, `The answer mentions ${value}`).toContain(value);
+          if (isInLog) expect(textsAtEnd, `The step mentions ${value}`).toContain(value);
         }
         const readResult = end.members
           .map(({ id }) => readResultAt(sceneAt(recording, end.atUs, 0), id))

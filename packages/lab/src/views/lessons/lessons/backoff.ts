@@ -144,9 +144,10 @@ export const backoff: PictureLesson<'calls'> = {
       },
       answerCues: [runToEnd],
       explanation: say`The clients send about 80 calls a second, twice what the service can handle. Jitter breaks up the waves, and growing waits thin out the calls: it takes both.`,
+      figures: {
+        'about 80': (frames) => [trackInQuestion(frames).calls.filter(({ fromMs }) => fromMs >= 8_000).length / 10],
+      },
       claims: {
-        'there are about 80 calls a second': (frames) =>
-          Math.abs(trackInQuestion(frames).calls.filter(({ fromMs }) => fromMs >= 8_000).length / 10 - 80) < 8,
         'with growing waits it stays up': ({ end }) => countRepeatCrashes(end.tracks[0]) === 0,
       },
     },

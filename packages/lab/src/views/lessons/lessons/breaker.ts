@@ -1,6 +1,6 @@
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Cue, Frame, Setting } from '../pictures/calls/recording.ts';
-import { type Call, statesAt, type Track } from '../pictures/timeline/timeline.ts';
+import { type Call, countAt, statesAt, type Track } from '../pictures/timeline/timeline.ts';
 
 const NO_BREAKER: Setting = { type: 'caller', title: 'Without a breaker', breaker: 'none' };
 const NAIVE_BREAKER: Setting = { type: 'caller', title: 'A breaker that just closes again', breaker: 'closes' };
@@ -17,6 +17,9 @@ const countSent = (frames: ShownFrames<Frame>, track: number): number =>
   shownCalls(frames, track).filter(({ outcome }) => outcome !== 'rejected').length;
 const allHaveOutcome = (frames: ShownFrames<Frame>, track: number, outcome: Call['outcome']): boolean =>
   shownCalls(frames, track).length > 0 && shownCalls(frames, track).every((call) => call.outcome === outcome);
+const countNewTimeouts = (frames: ShownFrames<Frame>, track: number): number =>
+  countAt(getTrack(frames, track), frames.end.atMs, 'call', 'failed') -
+  countAt(getTrack(frames, track), frames.start.atMs, 'call', 'failed');
 const breakerStates = (frames: ShownFrames<Frame>): string =>
   statesAt(getTrack(frames, LOWER_TRACK), 'breaker', frames.end.atMs)
     .map(({ state }) => state)
@@ -94,10 +97,13 @@ export const breaker: PictureLesson<'calls'> = {
         ],
       },
       answerCues: [runUntil(8.6)],
-      explanation: say`One call, the probe, tests the service, and the others are still refused. The upper breaker lets six calls time out to learn the same thing.`,
+      explanation: say`One call, the probe, tests the service, and the others are still refused. The upper breaker sends six calls to learn the same thing, and four have timed out so far.`,
+      figures: {
+        'six calls': (frames) => [countSent(frames, UPPER_TRACK)],
+        'four have timed out': (frames) => [countNewTimeouts(frames, UPPER_TRACK)],
+      },
       claims: {
         'the pause takes three seconds': (frames) => openDurations(frames)[0] === 3,
-        'the upper breaker sends six calls': (frames) => countSent(frames, UPPER_TRACK) === 6,
         'the probe fails': (frames) => breakerStates(frames) === 'closed,open,half-open,open',
       },
     },

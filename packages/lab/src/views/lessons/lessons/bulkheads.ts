@@ -60,9 +60,8 @@ export const bulkheads: PictureLesson<'calls'> = {
       },
       answerCues: [runToEnd],
       explanation: say`Each call for reviews takes a worker and keeps it. Soon all eight wait, and the shop refuses everything: a cascading failure.`,
-      claims: {
-        'all eight wait for reviews': (frames) => countCalls(trackInQuestion(frames), 'review', 'waiting') === 8,
-      },
+      figures: { 'all eight': (frames) => [countCalls(trackInQuestion(frames), 'review', 'waiting')] },
+      claims: {},
     },
     {
       name: 'More workers',
@@ -87,9 +86,12 @@ export const bulkheads: PictureLesson<'calls'> = {
       },
       answerCues: [runToEnd],
       explanation: say`Calls that never end fill any number of workers. Doubling them buys only three more seconds.`,
+      figures: {
+        'three more seconds': (frames) => [
+          Math.round(paymentStopSeconds(trackInQuestion(frames)) - paymentStopSeconds(upperTrack(frames))),
+        ],
+      },
       claims: {
-        'payments stop three seconds later': (frames) =>
-          Math.round(paymentStopSeconds(trackInQuestion(frames)) - paymentStopSeconds(upperTrack(frames))) === 3,
         'all 16 wait for reviews': (frames) => countCalls(trackInQuestion(frames), 'review', 'waiting') === 16,
       },
     },
@@ -117,8 +119,14 @@ export const bulkheads: PictureLesson<'calls'> = {
       },
       answerCues: [runToEnd],
       explanation: say`Three workers are stuck, and the other five stay free for payments. The shop can show its pages without reviews, and still sell.`,
+      figures: {
+        'Three workers are stuck, and the other five': (frames) => {
+          const track = trackInQuestion(frames);
+          const stuck = countCalls(track, 'review', 'waiting');
+          return [stuck, (track.rowGroups[0]?.rowCount ?? 0) - stuck];
+        },
+      },
       claims: {
-        'three workers are stuck': (frames) => countCalls(trackInQuestion(frames), 'review', 'waiting') === 3,
         'further reviews are refused': (frames) => countCalls(trackInQuestion(frames), 'review', 'rejected') > 15,
       },
     },

@@ -82,6 +82,7 @@ export const chaos: PictureLesson<'seeds'> = {
       },
       answerCues: [{ type: 'play' }, { type: 'search' }],
       explanation: say`While nothing breaks, the leader stays and every write reaches all five. A test that injects no faults never runs the code that handles faults.`,
+      figures: { 'all five': ({ end }) => [end.timeline?.tracks[0]?.bands.length ?? 0] },
       claims: {
         'one replica leads all the time, and writes are saved': ({ end }) =>
           end.timeline?.tracks.every(
@@ -115,6 +116,12 @@ export const chaos: PictureLesson<'seeds'> = {
         { type: 'play' },
       ],
       explanation: say`In run 11, the leader ${D} and replica ${C} are cut off from the rest, yet ${D} reports a write as saved. The other three elect ${B}, which has never heard of that write.`,
+      figures: {
+        'run 11': () => [SEED],
+        'other three': ({ end }) => [
+          end.timeline?.tracks[0]?.bands.filter(({ states }) => states.at(-1)?.state !== 'cut off').length ?? 0,
+        ],
+      },
       claims: {
         'run 11 fails': (seen) =>
           seen.end.searches[1]?.failedBySeed[SEED - 1] === true && getVerdict(seen, 0)?.hasViolation === true,

@@ -57,6 +57,9 @@ export const clocks: PictureLesson<'clocks'> = {
       },
       answerCues: [sendYes, receiveYes],
       explanation: say`The clock of ${B} is four minutes slow, so its answer seems older than the question. Clocks always differ, though rarely that much.`,
+      figures: {
+        'four minutes': ({ start }) => [receiveLunch.minute - Number(findEvent(start, B, 'Lunch?')?.wallTime.slice(3))],
+      },
       claims: {
         'the message reaches B before the time at which it was sent': ({ start }) =>
           findEvent(start, A, 'Lunch?')?.wallTime === '12:05' && findEvent(start, B, 'Lunch?')?.wallTime === '12:02',
@@ -136,6 +139,13 @@ export const clocks: PictureLesson<'clocks'> = {
       },
       answerCues: [{ type: 'highlight', events: [receiveYes as typeof receiveLunch], showsHistory: true }],
       explanation: say`The last number is for ${C}, and it is 0. What ${A} does know is outlined: two earlier events of its own, and two of ${B}.`,
+      figures: {
+        'it is 0': ({ start }) => findEvent(start, A, 'Yes')?.vector.slice(2) ?? [],
+        'two earlier events of its own, and two of': ({ end }) =>
+          [A, B].map(
+            (computer) => end.causalHistory.slice(0, -1).filter((i) => end.events[i]?.computer === computer).length,
+          ),
+      },
       claims: {
         'the last event of A has 3 2 0': ({ start }) => formatVector(start, A, 'Yes') === '3 2 0',
         'it knows two earlier events of A, and two of B': ({ end }) =>
@@ -164,6 +174,7 @@ export const clocks: PictureLesson<'clocks'> = {
       },
       answerCues: [{ type: 'highlight', events: [sendYes as typeof receiveLunch, noteAtC], showsHistory: true }],
       explanation: say`Each has a 0 where the other has more than 0. Such events are called concurrent: neither can have caused the other.`,
+      figures: { 'a 0 where the other has more than 0': null },
       claims: {
         'the answer has 2 2 0, and the note 0 0 1': ({ start }) =>
           formatVector(start, B, 'Yes') === '2 2 0' && formatVector(start, C, 'note') === '0 0 1',

@@ -14,6 +14,7 @@ import {
   untilRunsDiverge,
   wait,
 } from '../cues.ts';
+import { counts, quorum, replicas } from '../figures.ts';
 import { type Lesson, RAFT_PAPER, say } from '../lesson.ts';
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
@@ -54,6 +55,7 @@ export const elections: Lesson = {
       },
       answerCues: [stop(C), untilElectionStarts, wait(6)],
       explanation: say`${A} loses patience first: its election timeout ends. Each replica waits for a random time, so two seldom ask for votes at once.`,
+      figures: { 'two seldom': null },
       claims: {
         'C leads': ({ start: scene }) => leadersWithQuorum(scene).join() === '3',
         'only A is a candidate': ({ end }) => candidateIds(end).join() === '1',
@@ -81,6 +83,7 @@ export const elections: Lesson = {
       },
       answerCues: [untilAnyElected, untilAllFollow, wait(20)],
       explanation: say`Three of five are a majority, even if ${C} has stopped. Nobody votes twice in a term, so there can be no second majority.`,
+      figures: { 'Three of five': counts(quorum, replicas) },
       claims: {
         'A leads': ({ end }) => leadersWithQuorum(end).join() === '1',
         'C has stopped': ({ end }) => runningIds(end).join() === '1,2,4,5',
@@ -108,6 +111,7 @@ export const elections: Lesson = {
       },
       answerCues: [until('C follows A', (scene) => member(scene, C).leader === A), wait(45)],
       explanation: say`Each election begins a new term, and the highest term counts. ${C} hears of term 2 and follows.`,
+      figures: { 'term 2': counts((scene) => member(scene, C).term) },
       claims: {
         'C was in term 1': ({ start: scene }) => member(scene, C).term === 1,
         'A leads in term 2': ({ start: scene }) => member(scene, A).term === 2,
@@ -143,6 +147,7 @@ export const elections: Lesson = {
       },
       answerCues: [untilElectionStarts, untilRunsDiverge],
       explanation: say`One of them asks whether it may lead and the other agrees, but it takes three before the real vote begins. So two sides never have a leader each in the same term.`,
+      figures: { 'takes three': counts(quorum), 'two sides': null },
       claims: {
         'one of the two is a candidate': ({ end }) => candidateIds(end).length === 1,
         'A leads': ({ end }) => leadersWithQuorum(end).join() === '1',
@@ -170,6 +175,7 @@ export const elections: Lesson = {
       },
       answerCues: [untilAnyElected, wait(40)],
       explanation: say`Three votes are enough. ${A} has noticed that it cannot reach a majority, and has stepped down.`,
+      figures: { 'Three votes': counts(quorum) },
       claims: {
         'A no longer leads': ({ end }) => member(end, A).role !== 'leader',
       },

@@ -20,6 +20,7 @@ import {
   wait,
   write,
 } from '../cues.ts';
+import { counts, lacking, replicas, running } from '../figures.ts';
 import { type Check, type Cue, type Lesson, RAFT_PAPER, say } from '../lesson.ts';
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
@@ -91,6 +92,7 @@ export const figure8: Lesson = {
       },
       answerCues: E_LEADS,
       explanation: say`${B} refuses, because its log is longer. But ${C}, ${D} and ${E} are three of five, and none of them has heard of x = 1.`,
+      figures: { 'three of five': counts(lacking(1), replicas) },
       claims: {
         'only A and B have x = 1': ({ start: before }) => replicasWith(before, 1).join() === '1,2',
         'C and D vote for E, and B does not': ({ end }) => votesFor(end, E) === '3,4,5',
@@ -208,6 +210,7 @@ export const figure8: Lesson = {
       answerCues: E_OVERWRITES,
       lostValue: 1,
       explanation: say`Without the rule a saved write is lost, although only two of five replicas have stopped. With the rule, x = 1 is replaced, too, but nobody has relied on it.`,
+      figures: { 'two of five': counts((scene) => replicas(scene) - running(scene), replicas) },
       claims: {
         'x = 1 is saved at first': ({ start: before }) => isSaved(before, 1),
         'A and B have stopped': ({ end }) => runningIds(end).join() === '3,4,5',

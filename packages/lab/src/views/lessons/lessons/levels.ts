@@ -93,6 +93,7 @@ export const levels: PictureLesson<'registers'> = {
       },
       answerCues: [read(A, 'strong', 'eventual')],
       explanation: say`${A} reaches only ${B}, and two of five is not a majority. A strong read gets no answer rather than an old one.`,
+      figures: { 'two of five': ({ end }) => [end.snapshot.leftSideSize, end.snapshot.versions.length] },
       claims: {
         'strong reads at A and B are refused': ({ end }) =>
           readValue(end, A, 'strong') === null && readValue(end, B, 'strong') === null,

@@ -19,6 +19,7 @@ import {
   wait,
   write,
 } from '../cues.ts';
+import { counts, reachedBy, replicas, votersOf } from '../figures.ts';
 import { type Check, type Cue, type Lesson, type Question, RAFT_PAPER, say } from '../lesson.ts';
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
@@ -125,6 +126,7 @@ export const membership: Lesson = {
       },
       answerCues: [write(C, 2), wait(55)],
       explanation: say`A majority is more than half. Four replicas can lose only one, the same as three, so most clusters have three or five.`,
+      figures: { 'Four replicas': counts(votersOf(C)), 'the same as three, so most clusters have three or five': null },
       claims: {
         'there are four voters': ({ end }) => votersKnownTo(end, C) === '1,2,3,4',
         'C and D run': ({ end }) => runningIds(end).join() === '3,4,5',
@@ -144,6 +146,10 @@ export const membership: Lesson = {
       },
       answerCues: WRITES,
       explanation: say`Two of three are a majority, and so are three of five. No replica is in both, so nobody notices that the logs differ.`,
+      figures: {
+        'Two of three': counts(votersOf(A, { onlyReached: true }), votersOf(A)),
+        'three of five': counts(votersOf(C, { onlyReached: true }), votersOf(C)),
+      },
       claims: {
         'there are two leaders': ({ end }) => leadersWithQuorum(end).length === 2,
         'A and B know of three voters': ({ end }) => votersKnownTo(end, A) === '1,2,3',
@@ -168,6 +174,10 @@ export const membership: Lesson = {
       },
       answerCues: [untilElected(A), wait(5), ...WRITES],
       explanation: say`${C} had three of the new five, but only itself of the old three. So the voters did not change, and only one side can save writes.`,
+      figures: {
+        'three of the new five': counts(reachedBy(C), replicas),
+        'itself of the old three': counts(votersOf(A)),
+      },
       claims: {
         'exactly one leader is active': ({ end }) => leadersWithQuorum(end).length === 1,
       },
@@ -195,6 +205,7 @@ export const membership: Lesson = {
       },
       answerCues: [changeMembers(C, { promote: [D], remove: [B] }), untilVoters([A, C, D]), wait(40)],
       explanation: say`${A} and ${C} are two of the old three, and also of the new three. ${B} lost its vote when ${D} got one, so there are three again.`,
+      figures: { 'two of the old three': null, 'new three': counts(votersOf(C)), 'three again': counts(votersOf(C)) },
       claims: {
         'A, C and D run': ({ end }) => runningIds(end).join() === '1,3,4,5',
       },

@@ -15,6 +15,7 @@ import {
   wait,
   write,
 } from '../cues.ts';
+import { counts, quorum, reachedBy, replicas } from '../figures.ts';
 import { type Lesson, say } from '../lesson.ts';
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
@@ -55,6 +56,7 @@ export const partition: Lesson = {
       },
       answerCues: [write(C, 1), wait(60)],
       explanation: say`Two of five is not a majority. ${C} cannot know what the other side does, so it promises nothing.`,
+      figures: { 'Two of five': counts(reachedBy(C), replicas) },
       claims: {
         'C thinks that it leads': ({ start: scene }) =>
           member(scene, C).role === 'leader' && leadersWithQuorum(scene).length === 0,
@@ -86,6 +88,7 @@ export const partition: Lesson = {
       },
       answerCues: [untilAnyElected, wait(15), write(A, 2), untilSaved(2), wait(30)],
       explanation: say`Three replicas elect ${A} and save the write. This side carries on as if nothing had happened.`,
+      figures: { 'Three replicas': counts(reachedBy(A)) },
       claims: {
         'A leads': ({ end }) => leadersWithQuorum(end).join() === '1',
         'x = 1 still waits': ({ recording, end }) => !isAnswered(recording, end, 1) && !isSaved(end, 1),
@@ -113,6 +116,7 @@ export const partition: Lesson = {
       },
       answerCues: [write(A, 3), wait(60)],
       explanation: say`No side has three. Raft would rather stand still than let two sides save different things.`,
+      figures: { 'has three': counts(quorum), 'two sides': null },
       claims: {
         'four replicas are running': ({ end }) => runningIds(end).length === 4,
         'nobody is answered': ({ recording, end }) => !isAnswered(recording, end, 3) && !isAnswered(recording, end, 1),

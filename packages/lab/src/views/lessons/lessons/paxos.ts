@@ -14,6 +14,7 @@ import {
   wait,
   write,
 } from '../cues.ts';
+import { counts, quorum } from '../figures.ts';
 import { type Lesson, say } from '../lesson.ts';
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
@@ -93,6 +94,7 @@ export const paxos: Lesson = {
         wait(50),
       ],
       explanation: say`${D} needs three promises to lead, including one from ${B}. In its promise, ${B} reports what it has accepted, and ${D} finishes that first.`,
+      figures: { 'three promises': counts(quorum) },
       claims: {
         'only A and B have x = 1 at first': ({ start: before }) => replicasWith(before, 1).join() === '1,2',
         'D leads, with a promise from B': ({ recording, start: { atUs }, end }) =>
@@ -128,6 +130,7 @@ export const paxos: Lesson = {
       },
       answerCues: [until('A follows', (scene) => leadersWithQuorum(scene).includes(member(scene, A).leader)), wait(45)],
       explanation: say`A majority has promised to ignore lower ballots. So an old leader cannot finish anything, and two leaders cannot contradict each other.`,
+      figures: { 'two leaders': null },
       claims: {
         'A had a lower number': ({ start: before }) =>
           leadersWithQuorum(before).some((id) => member(before, id).term > member(before, A).term),

@@ -14,6 +14,7 @@ import {
   wait,
   write,
 } from '../cues.ts';
+import { counts, having, quorum, replicas } from '../figures.ts';
 import { type Cue, type Lesson, type Observation, say } from '../lesson.ts';
 
 const [A, B, C, D] = [1, 2, 3, 4] as const;
@@ -133,6 +134,7 @@ export const pbft: Lesson = {
       },
       answerCues: [wait(30)],
       explanation: say`In the prepare phase, they tell each other what they have heard. Even with ${A}, only two say x = 1, and the commit phase needs three.`,
+      figures: { 'only two say': counts(having(1)), 'needs three': counts(quorum) },
       claims: {
         'B, C and D have heard of different writes': ({ end }) =>
           [B, C, D].map((id) => logText(end, id)).join() === 'x=1,x=2,x=3',
@@ -193,6 +195,7 @@ export const pbft: Lesson = {
       },
       answerCues: [read(D), until('the client has its answer', (scene) => readResultAt(scene, D) !== null), wait(20)],
       explanation: say`Only one replica lies, so if two agree, at least one of them is honest. Nobody confirms the 0 from ${A}.`,
+      figures: { 'if two agree': null, 'the 0 from': null },
       claims: {
         'A says 0': (observation) => repliesTo(D, observation).some(({ from, label }) => from === A && label === 'x=0'),
         'it is the first to answer': (observation) => repliesTo(D, observation)[0]?.from === A,
@@ -221,6 +224,14 @@ export const pbft: Lesson = {
       },
       answerCues: [write(A, 1), write(A, 2), untilContradiction],
       explanation: say`${C} counts three that say x = 1: ${A}, ${B} and itself. ${D} counts three for x = 2, so four replicas are too few for two liars.`,
+      figures: {
+        'three that say': counts(having(1)),
+        'three for': counts(quorum),
+        'four replicas are too few for two liars': counts(
+          replicas,
+          ({ members }) => members.filter(({ isByzantine }) => isByzantine).length,
+        ),
+      },
       claims: {
         'A leads': ({ start }) => leadersWithQuorum(start).join() === '1',
         'A and B lie': ({ start }) =>

@@ -17,6 +17,7 @@ import {
   wait,
   write,
 } from '../cues.ts';
+import { counts, lacking, quorum, replicas, running } from '../figures.ts';
 import { type Lesson, RAFT_PAPER, say } from '../lesson.ts';
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
@@ -85,6 +86,7 @@ export const quorums: Lesson = {
       },
       answerCues: [write(C, 2), untilSaved(2), wait(40)],
       explanation: say`Three of five are a majority: more than half. ${C} needs no more copies, and tells the client that x = 2 is saved.`,
+      figures: { 'Three of five': counts(running, replicas) },
       claims: {
         'A, C and D have x = 2': ({ end }) => replicasWith(end, 2).join() === '1,3,4',
         'C leads': ({ end }) => leadersWithQuorum(end).join() === '3',
@@ -112,6 +114,7 @@ export const quorums: Lesson = {
       },
       answerCues: [write(C, 3), wait(60)],
       explanation: say`Two of five is not a majority. x = 3 stays hollow, and its client waits for an answer.`,
+      figures: { 'Two of five': counts(running, replicas) },
       claims: {
         'A and C have x = 3': ({ end }) => replicasWith(end, 3).join() === '1,3',
         'the client has no answer': ({ recording, end }) => !isAnswered(recording, end, 3),
@@ -166,6 +169,7 @@ export const quorums: Lesson = {
       },
       answerCues: [untilElected(D), until('all have x = 3', (scene) => replicasWith(scene, 3).length === 5), wait(40)],
       explanation: say`Any three of the five include one that has x = 3. Here it is ${D}, and no replica votes for a candidate that knows less than it does.`,
+      figures: { 'three of the five': counts(quorum, replicas) },
       claims: {
         'only D of the running replicas has x = 3': ({ start: scene }) =>
           runningIds(scene)
@@ -202,6 +206,7 @@ export const quorums: Lesson = {
       answerCues: [wait(20), stop(B), stop(C), untilAnyElected],
       lostValue: 1,
       explanation: say`None of the other three has a copy, so a saved write is lost. Where saving needs a majority, the client was never told that x = 1 is saved.`,
+      figures: { 'other three': counts(lacking(1)) },
       claims: {
         'only B and C have x = 1': ({ end }) => replicasWith(end, 1).join() === '2,3',
         'the client has heard that it is saved': ({ recording, start: scene }) => isAnswered(recording, scene, 1),

@@ -15,6 +15,7 @@ import {
   wait,
   write,
 } from '../cues.ts';
+import { counts, reachedBy, replicas } from '../figures.ts';
 import { type Check, type Cue, type Lesson, type Question, say } from '../lesson.ts';
 
 const [A, B, C] = [1, 2, 3] as const;
@@ -107,6 +108,7 @@ export const reads: Lesson = {
       },
       answerCues: READ_AT_C,
       explanation: say`Only ${B} says yes, and two of five is not a majority. Perhaps the others have a new leader by now, and newer data.`,
+      figures: { 'two of five': counts(reachedBy(C), replicas) },
       claims: {
         'C thinks that it leads': ({ start, end }) => [start, end].every((scene) => member(scene, C).role === 'leader'),
         'only B says yes': (playback) =>

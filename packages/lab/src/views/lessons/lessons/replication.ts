@@ -16,6 +16,7 @@ import {
   wait,
   write,
 } from '../cues.ts';
+import { counts } from '../figures.ts';
 import { type Lesson, RAFT_PAPER, say } from '../lesson.ts';
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
@@ -121,6 +122,7 @@ export const replication: Lesson = {
       },
       answerCues: [untilAnyElected, wait(15), write(A, 5), untilSaved(5), wait(30)],
       explanation: say`${A}, ${D} and ${E} are a majority. Now there are two logs: one ends with x = 4, and the other with x = 5.`,
+      figures: { 'two logs': counts(({ members }) => new Set(members.map(({ log }) => log.at(-1)?.text)).size) },
       claims: {
         'only B and C have x = 4, which is not saved': ({ end }) =>
           replicasWith(end, 4).join() === '2,3' && !isSaved(end, 4),
@@ -131,9 +133,9 @@ export const replication: Lesson = {
     {
       name: 'One log again',
       introCues: [heal, wait(2)],
-      caption: say`The network is repaired. One log continues with x = 4 after x = 3, and the other with x = 5.`,
+      caption: say`The network is repaired. One log ends with x = 4, and the other has x = 5 in the same place.`,
       question: {
-        prompt: 'Which one comes right after x = 3?',
+        prompt: 'Which of the two keeps that place?',
         options: [
           [
             'x = 4, because it came first',

@@ -1,3 +1,4 @@
+import { CAPACITY } from '../../load/settings.ts';
 import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Cue, Frame } from '../pictures/fleet/recording.ts';
 
@@ -22,6 +23,11 @@ const sampleAt = ({ samples }: Frame, second: number): Sample =>
 function secondsToRecover({ end: { samples } }: ShownFrames<Frame>): number {
   const lastDegradedSample = samples.findLast(({ goodput, offered }) => goodput < 0.85 * offered);
   return lastDegradedSample === undefined ? 0 : lastDegradedSample.atMs / 1_000 - OUTAGE_END_SECONDS;
+}
+
+function meanLoad({ samples }: Frame, fromSecond: number, toSecond: number): number {
+  const window = samples.filter(({ atMs }) => atMs > fromSecond * 1_000 && atMs <= toSecond * 1_000);
+  return window.reduce((sum, { load }) => sum + load, 0) / window.length;
 }
 
 const neverRecovers = (frames: ShownFrames<Frame>): boolean => secondsToRecover(frames) > 40;
@@ -57,6 +63,7 @@ export const retries: PictureLesson<'fleet'> = {
       },
       answerCues: [runToEnd],
       explanation: say`First the service answers the calls that have piled up. Their callers gave up after a second, so these answers come too late (the striped area).`,
+      figures: { '800 calls a second, and can answer 1,000': ({ end }) => [end.settings.load, CAPACITY] },
       claims: {
         'there are about 800 calls a second': ({ end }) => Math.abs(sampleAt(end, 5).offered - 800) < 40,
         'throughput is 300 calls a second during the outage, and 1,000 after it': ({ end }) =>
@@ -86,9 +93,8 @@ export const retries: PictureLesson<'fleet'> = {
       },
       answerCues: [runToEnd],
       explanation: say`Each call is now sent four times, which is more than the service can handle. So all of them wait too long, fail, and are retried.`,
+      figures: { 'four times': ({ end }) => [Math.round(meanLoad(end, 40, 60) / end.settings.load)] },
       claims: {
-        'there are four times as many calls': ({ end }) =>
-          Math.abs(sampleAt(end, 50).load / sampleAt(end, 50).offered - 4) < 0.3,
         'the service is busy, but nobody is answered in time': ({ end }) =>
           sampleAt(end, 50).served > 950 && sampleAt(end, 50).goodput < 10,
       },
@@ -110,9 +116,9 @@ export const retries: PictureLesson<'fleet'> = {
         ],
       },
       answerCues: [runToEnd],
-      explanation: say`With at most 880 calls a second, the service has time to clear the backlog. In good times, the budget changes nothing.`,
+      explanation: say`After a first burst, about 880 calls a second arrive, so the service has time to clear the backlog. In good times, the budget changes nothing.`,
+      figures: { 'about 880': ({ end }) => [meanLoad(end, 12, 24)] },
       claims: {
-        'the load barely exceeds 880 calls a second': ({ end }) => sampleAt(end, 17).load < 930,
         'there are no retries after recovery': ({ end }) => sampleAt(end, 50).retries < 10,
       },
     },
@@ -138,6 +144,11 @@ export const retries: PictureLesson<'fleet'> = {
       },
       answerCues: [runToEnd],
       explanation: say`The breakers hold back all calls, so the service quickly clears the backlog. The price: the calls that were held back have failed.`,
+      figures: {
+        'about ten seconds': (frames) => [
+          secondsToRecover({ ...frames, end: { ...frames.end, samples: frames.end.previousSamples ?? [] } }),
+        ],
+      },
       claims: {
         'breakers hold back calls after the outage': ({ end }) => sampleAt(end, 16).refused > 700,
       },

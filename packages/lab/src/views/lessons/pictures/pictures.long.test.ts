@@ -1,6 +1,7 @@
 /** Runs each lesson that has a custom picture instead of the cluster diagram, and checks its text against the run. */
 import { describe, expect, test } from 'vitest';
 import { LESSONS } from '../catalog.ts';
+import { expectTrueFigures } from '../figures.test-support.ts';
 import type { ShownFrames } from '../lesson.ts';
 import { computeFrames } from './recordings.ts';
 import { buildScript } from './script.ts';
@@ -18,6 +19,7 @@ describe.each(lessons.map((lesson) => [lesson.id, lesson] as const))('the lesson
     };
     const falseClaims = Object.entries(step.claims).filter(([, check]) => !check(observed as never));
     expect(falseClaims.map(([claim]) => claim)).toEqual([]);
+    expectTrueFigures(step, observed);
     const correctOptions = step.question.options.filter(([, isRight]) => isRight(observed as never));
     expect(
       correctOptions.map(([option]) => option),

@@ -202,6 +202,7 @@ function simulateCaller({ breaker: kind }: BreakerSetting): TrackResult {
     calls,
     counters: [
       { kind: 'call', outcome: 'answered', text: 'answered' },
+      { kind: 'call', outcome: 'waiting', text: 'waiting' },
       { kind: 'call', outcome: 'failed', text: 'timed out' },
       { kind: 'call', outcome: 'rejected', text: 'refused at once' },
     ],

@@ -177,7 +177,7 @@ function traceSeed(test: Test, seed: number): { readonly track: Track; readonly 
   const [newLeader = 0] = leaders.sort((a, b) => getTerm(b) - getTerm(a));
   const isLost = (value: unknown): boolean => {
     if (violation === null) return false;
-    const { snapshotIndex, entries } = readStoreLog(run.simulation.member(newLeader).process as object, Infinity);
+    const { snapshotIndex, entries } = readStoreLog(run.simulation.member(newLeader).process as object);
     const write = `x=${String(value)}`;
     return (indexes.get(write) ?? Infinity) > snapshotIndex && !entries.some((entry) => entry.text === write);
   };
