@@ -81,9 +81,14 @@ export function nameIn({ members }: Scene, member: number): string {
   return members.find(({ id }) => id === member)?.name ?? memberName(member);
 }
 
+export function isByzantineProtocol({ members }: Scene): boolean {
+  return members[0]?.quorumRule?.quorum !== undefined;
+}
+
 /** Returns the protocol's word for the number under which a leader is elected. */
-export function termName({ members }: Scene): 'term' | 'ballot' {
-  return members.some(({ quorumRule }) => quorumRule?.electedBy === 'promise') ? 'ballot' : 'term';
+export function termName(scene: Scene): 'term' | 'ballot' | 'view' {
+  if (isByzantineProtocol(scene)) return 'view';
+  return scene.members.some(({ quorumRule }) => quorumRule?.electedBy === 'promise') ? 'ballot' : 'term';
 }
 
 /** Replaces member IDs with their display names. */

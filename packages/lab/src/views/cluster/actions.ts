@@ -14,6 +14,7 @@ export interface Action {
 
 /** Lists the available actions. `value` is the next unused value to write. */
 export function listActions(scene: Scene, value: number): Action[] {
+  if (scene.members.every(({ up }) => !up)) return [createNetworkAction(scene), ...createStartActions(scene)];
   return [
     createStopAction(scene),
     createNetworkAction(scene),

@@ -4,35 +4,21 @@
  * election timeout expires.
  */
 
-import { type SentenceParts, toPlainText } from '../../ring/names.tsx';
+import { toPlainText } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/partition.ts';
 import type { Narration } from '../../run/playback-speed.ts';
 import { countUntil, type Recording } from '../../run/recording.ts';
-import { findLeader, memberName, type Scene, type SceneMember, termName } from '../../run/scene.ts';
+import {
+  findLeader,
+  isByzantineProtocol,
+  memberName,
+  type Scene,
+  type SceneMember,
+  termName,
+} from '../../run/scene.ts';
 import { capitalize } from '../capitalize.ts';
-
-/** A headline and its explanation. */
-export interface Caption {
-  readonly headline: SentenceParts;
-  readonly detail: SentenceParts;
-  /** Whether a member has just won an election. */
-  readonly isElectionWon?: boolean;
-}
-
-export const NUMBER_WORDS = [
-  'no',
-  'one',
-  'two',
-  'three',
-  'four',
-  'five',
-  'six',
-  'seven',
-  'eight',
-  'nine',
-  'ten',
-  'eleven',
-];
+import { describePbft } from './pbft-caption.ts';
+import { type Caption, formatWrite, listNames, NUMBER_WORDS } from './words.ts';
 
 /** Number of recent history events that are searched for pending writes. */
 const RECENT_EVENTS = 64;
@@ -74,6 +60,7 @@ export function buildCaption(scene: Scene): Caption {
   const isolatedLeader = members.find(({ up: isUp, role, hasQuorum }) => isUp && role === 'leader' && !hasQuorum);
   const leader = findLeader(scene);
   if (runningMembers.length < quorumSize) return describeNoQuorum(scene, runningMembers);
+  if (isByzantineProtocol(scene)) return describePbft(scene);
   if (isolatedLeader !== undefined) return describeIsolatedLeader(scene, isolatedLeader, leader);
   if (leader !== null) return describeLeader(scene, leader);
   const candidate = findTopCandidate(scene);
@@ -89,19 +76,15 @@ export function findTopCandidate({ members }: Scene): SceneMember | null {
 }
 
 function describeNoQuorum({ members, quorumSize }: Scene, runningMembers: readonly SceneMember[]): Caption {
-  const headline =
-    runningMembers.length === 0
-      ? ['All replicas have stopped.']
-      : ['Only ', ...listNames(runningMembers), runningMembers.length === 1 ? ' runs.' : ' run.'];
-  const count =
-    runningMembers.length === 0
-      ? 'None'
-      : capitalize(NUMBER_WORDS[runningMembers.length] ?? String(runningMembers.length));
+  const requirement = `Nothing can be saved until ${NUMBER_WORDS[quorumSize]} run.`;
+  if (runningMembers.length === 0) return { headline: ['All replicas have stopped.'], detail: [requirement] };
+  const headline = ['Only ', ...listNames(runningMembers), runningMembers.length === 1 ? ' runs.' : ' run.'];
+  const count = capitalize(NUMBER_WORDS[runningMembers.length] ?? String(runningMembers.length));
   if (runningMembers.length * 2 > members.length) {
     const detail = `${count} of ${NUMBER_WORDS[members.length]} are too few. Some may lie, so it takes ${NUMBER_WORDS[quorumSize]} to save anything.`;
     return { headline, detail: [detail] };
   }
-  const detail = `${count} of ${NUMBER_WORDS[members.length]} is too few. Nothing can be saved until ${NUMBER_WORDS[quorumSize]} run.`;
+  const detail = `${count} of ${NUMBER_WORDS[members.length]} is too few. ${requirement}`;
   return { headline, detail: [detail] };
 }
 
@@ -262,16 +245,4 @@ function describeLeaderless({ members }: Scene): Caption {
 /** Returns the protocol's word for a vote. */
 function voteNoun(member: SceneMember | undefined): string {
   return member?.quorumRule?.electedBy ?? 'vote';
-}
-
-function listNames(members: readonly SceneMember[]): (string | number)[] {
-  return members.flatMap(({ id }, i) => {
-    if (i === 0) return [id];
-    return [i === members.length - 1 ? ' and ' : ', ', id];
-  });
-}
-
-/** Formats `x=1` as `x = 1`, for sentences. */
-export function formatWrite(text: string): string {
-  return text.replace('=', ' = ');
 }

@@ -1,7 +1,8 @@
 /** Presents the cluster diagram as a table, for screen readers. */
 import type { JSX } from 'preact';
 import { memberStyle } from '../../ring/shapes.ts';
-import { memberName, type Scene, type SceneMember } from '../../run/scene.ts';
+import { memberName, type Scene, type SceneMember, termName } from '../../run/scene.ts';
+import { capitalize } from '../capitalize.ts';
 
 function describeRole(member: SceneMember): string {
   if (member.roleLabel !== undefined && member.roleLabel !== '') return member.roleLabel;
@@ -19,7 +20,7 @@ export function MembersTable({ scene }: { readonly scene: Scene }): JSX.Element 
           <tr>
             <th scope="col">Replica</th>
             <th scope="col">Role</th>
-            <th scope="col">Term</th>
+            <th scope="col">{capitalize(termName(scene))}</th>
             <th scope="col">Follows</th>
             <th scope="col">Log</th>
           </tr>

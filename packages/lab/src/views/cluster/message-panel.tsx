@@ -3,9 +3,9 @@ import type { JSX } from 'preact';
 import { ActionButton } from '../../page/action-button.tsx';
 import { Sentence } from '../../ring/names.tsx';
 import { type FieldRow, latestAt } from '../../run/recording.ts';
-import { type InFlightMessage, memberName, type Scene } from '../../run/scene.ts';
+import { type InFlightMessage, memberName, type Scene, termName } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
-import { formatWrite } from './caption.ts';
+import { formatWrite } from './words.ts';
 
 export interface MessagePanelProps {
   readonly run: RunStore;
@@ -15,7 +15,7 @@ export interface MessagePanelProps {
 
 export function MessagePanel({ run, scene, message }: MessagePanelProps): JSX.Element {
   const { from, to, fields, label, lost } = message;
-  const verbPhrase = label === '' ? 'says that it is alive' : `says “${formatWrite(label)}”`;
+  const verbPhrase = label === '' ? describeUnlabelled(message) : `says “${formatWrite(label)}”`;
   return (
     <>
       <div class="caption" aria-live="polite">
@@ -28,7 +28,7 @@ export function MessagePanel({ run, scene, message }: MessagePanelProps): JSX.El
         <table class="fields">
           <tbody>
             <FieldRows title="Message" fields={[['name', message.kind], ...fields]} />
-            <FieldRows title={`${memberName(from)} when it sent this`} fields={listSenderFields(run, message)} />
+            <FieldRows title={`${memberName(from)} when it sent this`} fields={listSenderFields(run, scene, message)} />
           </tbody>
         </table>
       </div>
@@ -46,6 +46,10 @@ export function MessagePanel({ run, scene, message }: MessagePanelProps): JSX.El
       </div>
     </>
   );
+}
+
+function describeUnlabelled({ category, kind }: InFlightMessage): string {
+  return category === 'lead' ? 'says that it is alive' : `sends “${kind}”`;
 }
 
 function FieldRows({ title, fields }: { readonly title: string; readonly fields: readonly FieldRow[] }): JSX.Element {
@@ -66,13 +70,13 @@ function FieldRows({ title, fields }: { readonly title: string; readonly fields:
   );
 }
 
-function listSenderFields({ recording }: RunStore, { from, sentUs }: InFlightMessage): FieldRow[] {
+function listSenderFields({ recording }: RunStore, scene: Scene, { from, sentUs }: InFlightMessage): FieldRow[] {
   const state = latestAt(recording?.members[from] ?? [], sentUs);
   if (state === null) return [];
   const log = state.log.map(({ text }) => text).filter((text) => text !== '');
   return [
     ['role', state.role],
-    ['term', String(state.term)],
+    [termName(scene), String(state.term)],
     ['log', log.length === 0 ? 'empty' : log.slice(-4).join(', ')],
   ];
 }
