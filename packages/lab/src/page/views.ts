@@ -10,6 +10,14 @@ export interface ViewProps {
   readonly run: RunStore;
 }
 
+/** What a view says about the page's run, beyond the simulator's own verdict. A saved page repeats it. */
+export interface ShownRun {
+  /** The injected bug, in words. */
+  readonly bug?: string;
+  /** For a run that goes on after a fault of the protocol, because it does not check every invariant. */
+  readonly verdict?: { readonly title: string; readonly isBroken: boolean };
+}
+
 /** Every view fills the same layout slots, so that the visualization stays in place when the view changes. */
 export interface View {
   /** The left column: the caption and the controls. */
@@ -18,6 +26,8 @@ export interface View {
   readonly Stage: ComponentType<ViewProps>;
   /** The row below the sidebar and the visualization. Default: the playback controls and timeline of the simulated run. */
   readonly Footer?: ComponentType<ViewProps>;
+  /** Returns null while the view does not show the page's run. Default: it shows the run, and adds nothing. */
+  readonly describeRun?: (run: RunStore) => ShownRun | null;
 }
 
 export interface ViewEntry {

@@ -22,7 +22,7 @@ const LOST_AT_FRACTION = 0.4;
 
 type Fields = { readonly [name: string]: Json };
 
-export function stepsToRecording({ steps, members, history, violation }: ReplayedRun): RecordingPart {
+export function stepsToRecording({ steps, members, history, violation, memberStates }: ReplayedRun): RecordingPart {
   const ids = Array.from({ length: members }, (_, i) => i + 1);
   // For protocols without roles, the members' states are shown as text.
   const hasRoles = steps.some(
@@ -33,7 +33,9 @@ export function stepsToRecording({ steps, members, history, violation }: Replaye
     endUs: Math.max(1, steps.at(-1)?.atUs ?? 0, violation?.atUs ?? 0),
     eventTimesUs: [...new Set(steps.map(({ atUs }) => atUs))],
     hashes: [],
-    members: ids.flatMap((member) => extractStates(steps, member, hasRoles).map((state) => [member, state] as const)),
+    members:
+      memberStates ??
+      ids.flatMap((member) => extractStates(steps, member, hasRoles).map((state) => [member, state] as const)),
     timers: [],
     messages: extractMessages(steps, hasRoles),
     rescheduled: [],

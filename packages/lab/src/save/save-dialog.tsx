@@ -3,6 +3,7 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { ActionButton } from '../page/action-button.tsx';
+import type { View } from '../page/views.ts';
 import type { RunStore } from '../run/store.ts';
 import { savePicture, type ViewToSave } from './save-picture.ts';
 import { saveRun } from './save-run.ts';
@@ -10,14 +11,16 @@ import { saveRun } from './save-run.ts';
 export interface SaveDialogProps {
   readonly run: RunStore;
   readonly view: ViewToSave;
+  readonly describeRun: View['describeRun'];
   /** An explanation to show if the dialog opened in place of another action. Otherwise empty. */
   readonly reason: string;
   readonly onClose: () => void;
 }
 
-export function SaveDialog({ run, view, reason, onClose }: SaveDialogProps): JSX.Element {
+export function SaveDialog({ run, view, describeRun, reason, onClose }: SaveDialogProps): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
   const isBusy = useSignal(false);
+  const shownRun = describeRun === undefined ? {} : describeRun(run);
   useEffect(() => {
     dialog.current?.showModal();
     // Pause playback, so that the saved file matches what is on screen.
@@ -42,12 +45,12 @@ export function SaveDialog({ run, view, reason, onClose }: SaveDialogProps): JSX
       <h2 id="save-title">Save as a file</h2>
       <p>{isBusy.value ? 'Preparing the file…' : reason || 'You do not need the lab to open these files.'}</p>
       <div class="acts">
-        {view.hasRun && (
+        {view.hasRun && shownRun !== null && (
           <ActionButton
             icon="clock"
             label="The run, as a page"
             shortcut="R"
-            onClick={() => void save(() => saveRun(run, view.id))}
+            onClick={() => void save(() => saveRun(run, view.id, shownRun))}
           />
         )}
         <ActionButton

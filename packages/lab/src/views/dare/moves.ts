@@ -36,7 +36,7 @@ function findScheduledStop(run: RunStore): number | null {
 export function stopMember(run: RunStore, member: number): void {
   const { recording } = run;
   if (findScheduledStop(run) === member) return;
-  const shouldDelay = recording !== null && run.setup.value.bug === DARE_BUG && run.isPlaying.value;
+  const shouldDelay = recording !== null && run.setup.value.bug === DARE_BUG;
   run.applyChange(
     { type: 'stop', member },
     (shouldDelay ? findUnreplicatedAck(recording, member, run.atUs.value) : null) ?? undefined,

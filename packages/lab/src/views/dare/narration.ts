@@ -96,6 +96,8 @@ export function captionAt(recording: Recording, scene: Scene, score: Score, hasB
   const groups = partitionGroups(members.length, scene.cuts);
   const majoritySide = groups.find((group) => group.filter((id) => members[id - 1]?.up === true).length >= quorumSize);
   if (majoritySide === undefined) return { sentence: ['No side of the cut has a majority. Ann and Ben wait.'] };
+  if (!recording.markers.some(({ type, atUs }) => type === 'elected' && atUs <= scene.atUs))
+    return { sentence: ['The computers have just started. They elect their first leader, while Ann and Ben wait.'] };
   if (leader === null) {
     const opening =
       groups.length > 1

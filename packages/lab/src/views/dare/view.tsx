@@ -3,18 +3,30 @@ import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { ActionButton } from '../../page/action-button.tsx';
 import { share } from '../../page/share.ts';
-import type { View, ViewProps } from '../../page/views.ts';
+import type { ShownRun, View, ViewProps } from '../../page/views.ts';
 import { Sentence, toPlainText } from '../../ring/names.tsx';
 import { Ring } from '../../ring/ring.tsx';
+import { DARE_BUG } from '../../run/dare.ts';
 import type { Recording } from '../../run/recording.ts';
 import type { Scene } from '../../run/scene.ts';
+import type { RunStore } from '../../run/store.ts';
 import { MembersTable } from '../cluster/members-table.tsx';
 import './dare.css';
 import { listMoves, startNewRun, stopMember } from './moves.ts';
 import { captionAt, dareScene, formatResult } from './narration.ts';
 import { countStoppedLeaders, scoreAt } from './score.ts';
 
-export const view: View = { Sidebar, Stage };
+export const view: View = { Sidebar, Stage, describeRun };
+
+function describeRun({ recording, atUs, setup }: RunStore): ShownRun | null {
+  if (recording === null) return null;
+  const { confirmed, lost } = scoreAt(recording, atUs.value);
+  const title = `${confirmed.length} ${confirmed.length === 1 ? 'write' : 'writes'} confirmed, ${lost.length} of them lost.`;
+  return {
+    verdict: { title, isBroken: lost.length > 0 },
+    ...(setup.value.bug === DARE_BUG ? { bug: 'they say “saved” too early' } : {}),
+  };
+}
 
 function Stage({ run }: ViewProps): JSX.Element {
   const { recording } = run;

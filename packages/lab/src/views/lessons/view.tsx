@@ -4,8 +4,10 @@ import { useMemo } from 'preact/hooks';
 import { findFirstDifference } from '../../comparison/difference.ts';
 import { getOtherRecording } from '../../comparison/other-run.ts';
 import { RunComparison } from '../../comparison/run-comparison.tsx';
-import type { View, ViewProps } from '../../page/views.ts';
+import type { ShownRun, View, ViewProps } from '../../page/views.ts';
+import { toPlainText } from '../../ring/names.tsx';
 import { Ring } from '../../ring/ring.tsx';
+import type { RunStore } from '../../run/store.ts';
 import { Contents } from './contents.tsx';
 import { untilRunsDiverge } from './cues.ts';
 import type { Step } from './lesson.ts';
@@ -17,7 +19,17 @@ import { getProgress } from './progress.ts';
 import { LessonSidebar } from './sidebar.tsx';
 import { LessonFooter } from './time.tsx';
 
-export const view: View = { Sidebar: LessonSidebar, Stage, Footer: LessonFooter };
+export const view: View = { Sidebar: LessonSidebar, Stage, Footer: LessonFooter, describeRun };
+
+function describeRun(run: RunStore): ShownRun | null {
+  const position = parsePosition(run.viewState.value);
+  if (position === null || position.schedule === null) return null;
+  const { step } = position;
+  if (step === null) return {};
+  const { isAnswerSeen } = getProgress(run.viewState.value);
+  const title = toPlainText(isAnswerSeen ? step.explanation : step.caption);
+  return { verdict: { title, isBroken: isAnswerSeen && step.lostValue !== undefined } };
+}
 
 function Stage({ run }: ViewProps): JSX.Element {
   const viewState = run.viewState.value;

@@ -1,6 +1,7 @@
 /** Replays a trace, a seed or the user's changes, and records the run's events for display. */
 import { type ProtocolTypes, type Run, StoryRecorder, type StoryStep, Timeline } from '@polder/core/simulation';
 import { loadEngine, prepareRun } from '../../engine/prepare-run.ts';
+import { ONLY_ELECTION_SAFETY } from '../../engine/raft.ts';
 import { RecordedRun, type RecorderSlot, reapply } from '../../engine/recorded-run.ts';
 import type { TimedChange } from '../../run/changes.ts';
 import type { Setup } from '../../run/setup.ts';
@@ -49,6 +50,7 @@ export async function replay(
     history: clients?.history ?? [],
     violation,
     unplayed: run.report().unplayed,
+    ...(setup.variant === undefined ? {} : { checkedRules: [...ONLY_ELECTION_SAFETY] }),
   };
 }
 

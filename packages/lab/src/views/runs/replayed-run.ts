@@ -2,6 +2,8 @@
 
 import { checkLinearizable, type HistoryEvent, pairOperations } from '@polder/core/checkers';
 import { causalSlice, type StoryStep, type TracedViolation } from '@polder/core/simulation';
+import type { ShownRun } from '../../page/views.ts';
+import type { RecordingPart } from '../../run/recording.ts';
 import { memberName, replaceIdsWithNames } from '../../run/scene.ts';
 import { capitalize } from '../capitalize.ts';
 import { describeViolation } from './history-finding.ts';
@@ -25,6 +27,12 @@ export interface ReplayedRun {
   readonly unplayed: readonly string[];
   /** The violation that the trace had when it was first recorded, or null. `violation` is the result of the replay. */
   readonly broken: TracedViolation | null;
+  /** The only invariants that the run checks, if it does not check all. */
+  readonly checkedRules?: readonly string[];
+  /** What the view said from which the run was saved. */
+  readonly verdict?: ShownRun['verdict'];
+  /** The replicas as that view drew them. The steps hold no logs. */
+  readonly memberStates?: RecordingPart['members'];
 }
 
 /** Renumbers the steps. They refer to each other by index, and omitting steps shifts the indexes. */
@@ -48,8 +56,14 @@ export function toOpenedFile(replayedRun: ReplayedRun): OpenedFile {
   return { name, views, finding: describeRun(replayedRun, slice), told: replayedRun };
 }
 
-function describeRun({ violation, unplayed, history, steps, members, broken }: ReplayedRun, slice: Steps): Finding {
+function describeRun(replayedRun: ReplayedRun, slice: Steps): Finding {
+  const { violation, unplayed, history, steps, members, broken, checkedRules, verdict } = replayedRun;
   const notes = unplayed.map((sentence) => replaceIdsWithNames(sentence));
+  const bare = { more: '', focus: null, order: null, notes };
+  if (violation === null && verdict !== undefined)
+    return { ...bare, result: verdict.isBroken ? 'broken' : 'read', title: verdict.title };
+  if (violation === null && checkedRules !== undefined)
+    return { ...bare, result: 'unknown', title: `This run checks only ${checkedRules.join(' and ')}, which holds.` };
   if (violation === null) return passingFinding(broken, notes);
   const clientFinding = violation.rule === 'Linearizability' ? historyFinding(history, steps, members) : null;
   if (clientFinding !== null) return { ...clientFinding, notes };
