@@ -50,8 +50,9 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
   usePlaybackLoop(run, entry.isLive === true);
   useSignalEffect(() => {
     // Update the URL only while paused, because playback would change it constantly.
-    if (findViewEntry(viewId.value).isLive === true || run.isPlaying.value || run.scene.value === null) return;
-    writeHash(run.toUrlFragment(viewId.value));
+    const view = findViewEntry(viewId.value);
+    if (view.isLive === true || (view.hasRun && (run.isPlaying.value || run.scene.value === null))) return;
+    writeAddress(run, view);
   });
   return (
     <>
@@ -73,12 +74,21 @@ async function openFile(run: RunStore, file: File): Promise<void> {
 /** The hash that the page has last opened or written. */
 let shownHash: string | null = null;
 
-function writeHash(address: string): void {
+/** A reload keeps the state of the history's entry, and a link that somebody else opens has none. */
+const OWN_RUN = 'own run';
+
+function writeAddress(run: RunStore, { id, hasRun }: ViewEntry): void {
+  const viewState = run.viewState.value;
+  if (hasRun) writeHash(run.toUrlFragment(id), run.openedFromLinkAtUs.value === null ? OWN_RUN : null);
+  else writeHash(viewState === '' ? `#${id}` : `#${id}?view=${encodeURIComponent(viewState)}`);
+}
+
+function writeHash(address: string, state: string | null = null): void {
   // Leave a short link, such as #lessons/quorums/2, unchanged: it already identifies the state.
   if (location.hash.includes('/')) return;
   // The user has followed a link, whose `hashchange` event is still to come.
   if (location.hash !== shownHash) return;
-  history.replaceState(null, '', address);
+  history.replaceState(state, '', address);
   shownHash = location.hash;
 }
 
@@ -93,6 +103,7 @@ function openAddress(run: RunStore, viewId: { value: string }): void {
     if (atUs !== null) run.open(plan, atUs, runHash);
     else if (scriptPath !== undefined) run.openNewRun(plan.setup);
     else if (viewState === '') enterView(run, viewId.value, address);
+    if (history.state === OWN_RUN) run.openedFromLinkAtUs.value = null;
     run.selection.value = selection;
     run.viewState.value = viewState;
   } catch (error) {
@@ -158,9 +169,11 @@ const OWN_SCENARIO_NOTICE =
 function Header({ run, view }: HeaderProps): JSX.Element {
   const SetupDialog = useSignal<SetupDialogView | null>(null);
   const isCopied = useSignal(false);
-  const [saveDialog, setSaveDialog] = useState<{ readonly Dialog: SaveDialogView; readonly reason: string } | null>(
-    null,
-  );
+  const [saveDialog, setSaveDialog] = useState<{
+    readonly Dialog: SaveDialogView;
+    readonly reason: string;
+    readonly loaded: View;
+  } | null>(null);
   const { members, seed, faultSource, bug } = run.setup.value;
   const runLabel = faultSource.startsWith('trace-')
     ? 'trace'
@@ -168,16 +181,15 @@ function Header({ run, view }: HeaderProps): JSX.Element {
       ? `seed ${seed}, random faults`
       : `seed ${seed}`;
   const openSaveDialog = async (reason: string): Promise<void> => {
-    setSaveDialog({ Dialog: (await import('../save/save-dialog.tsx')).SaveDialog, reason });
+    setSaveDialog({ Dialog: (await import('../save/save-dialog.tsx')).SaveDialog, reason, loaded: await view.load() });
   };
   const openSetup = async (): Promise<void> => {
     SetupDialog.value = (await import('./setup-dialog.tsx')).SetupDialog;
   };
   const shareLink = async (): Promise<void> => {
-    writeHash(run.toUrlFragment(view.id));
+    writeAddress(run, view);
     if (view.hasRun && isOwnScenario(location.hash)) return openSaveDialog(OWN_SCENARIO_NOTICE);
-    // A view without a run needs no scenario, so remove the scenario parameters from the link.
-    isCopied.value = await share(run, location.hash.replace(/\bown=\d+&|&scenario=[^&]*/g, ''));
+    isCopied.value = await share(run, location.hash);
     setTimeout(() => (isCopied.value = false), 2_000);
   };
   return (
@@ -215,7 +227,13 @@ function Header({ run, view }: HeaderProps): JSX.Element {
       </button>
       <ThemeButton />
       {saveDialog !== null && (
-        <saveDialog.Dialog run={run} view={view} reason={saveDialog.reason} onClose={() => setSaveDialog(null)} />
+        <saveDialog.Dialog
+          run={run}
+          view={view}
+          describeRun={saveDialog.loaded.describeRun}
+          reason={saveDialog.reason}
+          onClose={() => setSaveDialog(null)}
+        />
       )}
       {SetupDialog.value !== null && <SetupDialog.value run={run} onClose={() => (SetupDialog.value = null)} />}
     </header>

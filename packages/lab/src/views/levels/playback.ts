@@ -1,5 +1,5 @@
 /** Playback state of the Consistency view: the snapshots of the replicas since the user's last action. */
-import { signal } from '@preact/signals';
+import { computed, signal } from '@preact/signals';
 import { formatPlan, type Plan } from './actions.ts';
 import type { Latencies } from './quorums.ts';
 import type { RegisterSnapshot } from './register-cluster.ts';
@@ -12,14 +12,23 @@ export const snapshotIndex = signal(0);
 export const isPlaying = signal(true);
 export const latencies = signal<(Latencies & { readonly members: number }) | null>(null);
 
+/** The displayed snapshot. Until the worker has reached that of a link, it is the newest. */
+export const shownSnapshot = computed(() => snapshots.value[snapshotIndex.value] ?? snapshots.value.at(-1));
+
+let firstIndex = 0;
 let worker: Worker | null = null;
 let [latestRequestId, requestedPlan] = [0, ''];
 
-/** Starts playing a plan, unless it was already requested. */
-export function play(plan: Plan): void {
+/** Starts playing a plan, unless it was already requested. With a `moment` that is not shown yet, it pauses there. */
+export function play(plan: Plan, moment: number | null): void {
   // Ignores the quorum sizes when comparing plans, because they do not affect the simulation.
   const planKey = formatPlan({ ...plan, reads: 1, writes: 1 });
+  if (moment !== null && (planKey !== requestedPlan || moment !== snapshotIndex.peek())) {
+    isPlaying.value = false;
+    snapshotIndex.value = moment;
+  }
   if (planKey === requestedPlan) return;
+  firstIndex = moment ?? 0;
   worker ??= startWorker();
   requestedPlan = planKey;
   worker.postMessage({ id: ++latestRequestId, plan });
@@ -41,7 +50,7 @@ function addSnapshot(snapshot: RegisterSnapshot): void {
   const isNewPlan = shownRequestId !== latestRequestId;
   shownRequestId = latestRequestId;
   snapshots.value = isNewPlan ? [snapshot] : [...snapshots.value, snapshot];
-  if (isNewPlan) snapshotIndex.value = 0;
+  if (isNewPlan) snapshotIndex.value = firstIndex;
 }
 
 /** Steps to the next or previous snapshot, and pauses. */
@@ -52,7 +61,7 @@ export function step(direction: 1 | -1): void {
 
 /** Returns the `afterUs` for an action added now: the time since the previous action. */
 export function nextActionDelayUs(): number {
-  const snapshot = snapshots.value[snapshotIndex.value];
+  const snapshot = shownSnapshot.value;
   const isLast = snapshotIndex.value >= snapshots.value.length - 1;
   return Math.round((snapshot?.elapsedUs ?? 0) + (isLast ? SETTLE_DELAY_US : 0));
 }

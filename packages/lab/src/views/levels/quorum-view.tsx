@@ -3,7 +3,7 @@ import { Fragment, type JSX } from 'preact';
 import type { ViewProps } from '../../page/views.ts';
 import { Slider } from '../controls/controls.tsx';
 import { CLUSTER_SIZE_RANGE, type Plan } from './actions.ts';
-import { getPlan, nextWrite, setPlan } from './client.ts';
+import { getPlan, setPlan } from './client.ts';
 import { latencies } from './playback.ts';
 import { describeQuorums, type QuorumCell, quorumCells } from './quorums.ts';
 
@@ -12,7 +12,6 @@ export function QuorumView({ run }: ViewProps): JSX.Element {
   const { members, reads, writes } = plan;
   const updatePlan = (changes: Partial<Plan>): void => setPlan(run, { ...plan, ...changes });
   const resize = (count: number): void => {
-    nextWrite.value = { ...nextWrite.value, member: Math.min(nextWrite.value.member, count) };
     // A different number of replicas starts a new cluster, so the earlier actions are dropped.
     updatePlan({ members: count, reads: Math.min(reads, count), writes: Math.min(writes, count), actions: [] });
   };

@@ -1,13 +1,13 @@
 import { LEVELS } from '@polder/core/registers';
 import type { JSX } from 'preact';
-import { useEffect } from 'preact/hooks';
+import { useEffect, useLayoutEffect } from 'preact/hooks';
 import { ActionButton } from '../../page/action-button.tsx';
 import { Icon, PauseIcon } from '../../page/icons.tsx';
 import type { ViewProps } from '../../page/views.ts';
 import { memberName } from '../../run/scene.ts';
 import { buildCaption } from './caption.ts';
-import { addAction, getPlan, nextWrite } from './client.ts';
-import { isPlaying, play, snapshotIndex, snapshots, step } from './playback.ts';
+import { addAction, getMoment, getPlan, nextWrite, setMoment } from './client.ts';
+import { isPlaying, play, shownSnapshot, snapshotIndex, snapshots, step } from './playback.ts';
 
 /** How long each snapshot of the replicas is shown. */
 const SNAPSHOT_DISPLAY_MS = 1_300;
@@ -15,8 +15,12 @@ const SNAPSHOT_DISPLAY_MS = 1_300;
 export function LevelsSidebar({ run }: ViewProps): JSX.Element {
   const plan = getPlan(run);
   const { member, level } = nextWrite.value;
-  useEffect(() => play(plan), [run.viewState.value]);
-  const snapshot = snapshots.value[snapshotIndex.value];
+  useLayoutEffect(() => {
+    if (member > plan.members) nextWrite.value = { level, member: plan.members };
+  }, [plan.members]);
+  useLayoutEffect(() => play(plan, getMoment(run)), [run.viewState.value]);
+  useLayoutEffect(() => setMoment(run, snapshotIndex.value), [snapshotIndex.value, snapshots.value]);
+  const snapshot = shownSnapshot.value;
   const leftSideSize = snapshot?.leftSideSize ?? 0;
   const nextValue = plan.actions.filter(({ type }) => type === 'write').length + 2;
   return (
@@ -91,7 +95,7 @@ function PlaybackControls(): JSX.Element {
     const timer = setTimeout(() => snapshotIndex.value++, SNAPSHOT_DISPLAY_MS);
     return () => clearTimeout(timer);
   }, [index, count, isPlaybackOn]);
-  const elapsedMs = Math.round((snapshots.value[index]?.elapsedUs ?? 0) / 1_000);
+  const elapsedMs = Math.round((shownSnapshot.value?.elapsedUs ?? 0) / 1_000);
   const isAdvancing = isPlaybackOn && index < count - 1;
   return (
     <div class="transport steps">

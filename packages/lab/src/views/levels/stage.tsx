@@ -1,17 +1,14 @@
 import type { JSX } from 'preact';
 import type { ViewProps } from '../../page/views.ts';
 import { addAction } from './client.ts';
-import { snapshotIndex, snapshots } from './playback.ts';
+import { shownSnapshot } from './playback.ts';
 import { QuorumView } from './quorum-view.tsx';
 import { Replicas } from './replicas.tsx';
 
 export function Stage({ run }: ViewProps): JSX.Element {
   return (
     <div class="levels-stage">
-      <Replicas
-        snapshot={snapshots.value[snapshotIndex.value]}
-        onPartition={(left) => addAction(run, { type: 'cut', left })}
-      />
+      <Replicas snapshot={shownSnapshot.value} onPartition={(left) => addAction(run, { type: 'cut', left })} />
       <QuorumView run={run} />
     </div>
   );

@@ -1,5 +1,6 @@
 /** Builds the Load view's caption, which says whether and when the service recovered. */
-import type { FleetSample } from '@polder/resilience/fleet/internal';
+import { BROWNOUT, type FleetSample } from '@polder/resilience/fleet/internal';
+import { formatCount } from '../format-numbers.ts';
 import { CAPACITY, OUTAGE_FROM_MS, type Settings } from './settings.ts';
 
 export interface CaptionText {
@@ -13,7 +14,7 @@ const HEALTHY_GOODPUT_RATIO = 0.85;
 /** The number of samples in the moving average, which smooths out noise. */
 const WINDOW_SAMPLES = 4;
 
-/** Returns the time from the end of the outage to a lasting recovery, or null if the service never recovers. */
+/** Returns the time from the end of the outage to a lasting recovery, or null if the samples show none. */
 export function computeRecoveryMs(samples: readonly FleetSample[], { load, outageSeconds }: Settings): number | null {
   const endMs = OUTAGE_FROM_MS + outageSeconds * 1_000;
   for (let i = samples.length - 1; i >= 0; i--) {
@@ -31,16 +32,21 @@ export function describeOutage(samples: readonly FleetSample[], settings: Settin
   const recoveryTimeMs = computeRecoveryMs(samples, settings);
   const outage = `The outage lasts ${formatSeconds(settings.outageSeconds)}.`;
   if (recoveryTimeMs === null) {
-    return { headline: `${outage} The service never comes back.`, detail: explainCollapse(settings), isFailure: true };
+    const sinceOutage = samples.filter(({ atMs }) => atMs > OUTAGE_FROM_MS + settings.outageSeconds * 1_000);
+    const headline = `${outage} The service is still down ${formatSeconds(Math.floor((sinceOutage.length * BROWNOUT.sampleMs) / 1_000))} later.`;
+    return { headline, detail: explainCollapse(sinceOutage, settings), isFailure: true };
   }
   const seconds = Math.round(recoveryTimeMs / 1_000);
   const when = seconds < 1 ? 'as soon as it ends' : `${formatSeconds(seconds)} later`;
   return { headline: `${outage} The service is back ${when}.`, detail: explainRecovery(settings), isFailure: false };
 }
 
-function explainCollapse({ retries, budget, load }: Settings): string {
-  if (!retries) return `${load} calls a second leave the service no time to work off its queue.`;
-  if (budget) return `At ${load} calls a second, even one retry per ten calls is more than the service can handle.`;
+function explainCollapse(sinceOutage: readonly FleetSample[], { retries, budget }: Settings): string {
+  const meanLoad = sinceOutage.reduce((sum, { load }) => sum + load, 0) / sinceOutage.length;
+  if (!retries || budget) {
+    const spareTime = meanLoad < CAPACITY ? 'little' : 'no';
+    return `About ${formatCount(10 * Math.round(meanLoad / 10))} calls a second leave the service ${spareTime} time to work off its queue.`;
+  }
   return 'Callers give up after a second and try again. The service stays busy with answers that nobody waits for.';
 }
 

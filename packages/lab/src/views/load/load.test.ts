@@ -10,12 +10,12 @@ const run = (settings: Settings) => simulateFleet(toFleetOptions(settings));
 
 describe('the caption of an outage', () => {
   test.each([
-    [{}, 'never comes back', true],
+    [{}, 'is still down', true],
     [{ budget: true }, 'is back 10 seconds later', false],
     [{ breaker: true }, 'is back 4 seconds later', false],
     [{ retries: false, outageSeconds: 1 }, 'is back one second later', false],
     [{ load: 300, outageSeconds: 1 }, 'is back as soon as it ends', false],
-    [{ retries: false, load: 1_000 }, 'never comes back', true],
+    [{ retries: false, load: 1_000 }, 'is still down', true],
   ])('with %o the service %s', (overrides, expectedText, isFailure) => {
     const settings = { ...DEFAULT_SETTINGS, ...overrides };
     const caption = describeOutage(run(settings), settings);

@@ -63,6 +63,18 @@ export function parseSettings(text: string): Settings {
   };
 }
 
+/** The default is well after the outage. */
+const DEFAULT_CURSOR_MS = 40_000;
+
+/** Returns the time whose values the chart's legend shows. The URL has it after the settings, as in `.t13000`. */
+export function parseCursorMs(text: string): number {
+  return Math.min(BROWNOUT.untilMs, Number(/\.t(\d{1,6})$/.exec(text)?.[1] ?? DEFAULT_CURSOR_MS));
+}
+
+export function formatViewState(settings: Settings, cursorMs: number): string {
+  return `${formatSettings(settings)}${cursorMs === DEFAULT_CURSOR_MS ? '' : `.t${cursorMs}`}`;
+}
+
 function clamp({ min, max }: { readonly min: number; readonly max: number }, value: number): number {
   return Math.max(min, Math.min(max, value));
 }

@@ -7,7 +7,7 @@ import { type CaptionText, describeOutage } from './caption.ts';
 import { HerdControls, ShopControls } from './experiment-controls.tsx';
 import { type Experiment, formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
 import { fleetResult, requestSimulation } from './fleet.ts';
-import { formatSettings, LOAD_RANGE, OUTAGE_RANGE, parseSettings, type Settings } from './settings.ts';
+import { formatViewState, LOAD_RANGE, OUTAGE_RANGE, parseCursorMs, parseSettings, type Settings } from './settings.ts';
 
 /** One tab per experiment, as a pair of view state prefix and label. */
 const TABS = [
@@ -63,7 +63,7 @@ function OutagePanel({ run }: ViewProps): JSX.Element {
   const settings = parseSettings(viewState);
   useEffect(() => requestSimulation(settings), [viewState]);
   const updateSettings = (changes: Partial<Settings>): void => {
-    run.viewState.value = formatSettings({ ...settings, ...changes });
+    run.viewState.value = formatViewState({ ...settings, ...changes }, parseCursorMs(viewState));
   };
   const { retries, budget, breaker, load, outageSeconds } = settings;
   return (

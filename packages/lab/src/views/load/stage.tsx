@@ -1,4 +1,3 @@
-import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useSize } from '../../page/size.ts';
 import type { ViewProps } from '../../page/views.ts';
@@ -6,13 +5,11 @@ import { Timelines } from '../lessons/pictures/timeline/stage.tsx';
 import { Chart } from './chart.tsx';
 import { parseExperiment, runExperiment } from './experiments.ts';
 import { fleetResult } from './fleet.ts';
-
-/** The time whose values the chart's legend shows. The default is well after the outage. */
-const selectedTimeMs = signal(40_000);
+import { formatViewState, parseCursorMs, parseSettings } from './settings.ts';
 
 export function Stage({ run }: ViewProps): JSX.Element {
   const experiment = parseExperiment(run.viewState.value);
-  if (experiment === null) return <OutageStage />;
+  if (experiment === null) return <OutageStage run={run} />;
   return (
     <div class="picture timelines">
       <Timelines timeline={runExperiment(experiment).timeline} />
@@ -20,7 +17,7 @@ export function Stage({ run }: ViewProps): JSX.Element {
   );
 }
 
-function OutageStage(): JSX.Element {
+function OutageStage({ run: { viewState } }: ViewProps): JSX.Element {
   const { elementRef, size } = useSize();
   return (
     <div class="curves" ref={elementRef}>
@@ -28,9 +25,9 @@ function OutageStage(): JSX.Element {
         <Chart
           {...fleetResult.value}
           {...size.value}
-          atMs={selectedTimeMs.value}
+          atMs={parseCursorMs(viewState.value)}
           previousRunLabel="on time, previous settings"
-          onTimeChange={(ms) => (selectedTimeMs.value = ms)}
+          onTimeChange={(ms) => (viewState.value = formatViewState(parseSettings(viewState.value), ms))}
         />
       )}
     </div>

@@ -35,14 +35,19 @@ export interface FailingRun {
 }
 
 export function formatFailingRun({ bug, isSecret, seed, receivers, guess }: FailingRun): string {
-  return [bug.id, isSecret ? 1 : 0, seed, receivers.join('-'), guess].join('.');
+  return [isSecret ? disguise(bug, seed) : bug.id, isSecret ? 1 : 0, seed, receivers.join('-'), guess].join('.');
+}
+
+/** Returns a stand-in for the bug's ID, which would give the answer away in the address. */
+function disguise({ id }: ZooBug, seed: number): string {
+  return [...id].reduce((hash, letter) => Math.imul(hash ^ letter.charCodeAt(0), 0x1000193) >>> 0, seed).toString(36);
 }
 
 /** Parses a failing run from the view state. Returns null if there is none. */
 export function parseFailingRun(viewState: string): FailingRun | null {
   const [, id = '', secret, seed, receivers = '', guess = ''] =
     /^([\w-]+)\.([01])\.(\d{1,9})\.([\d-]*)\.([\w-]*)$/.exec(viewState) ?? [];
-  const bug = findBug(id);
+  const bug = findBug(id) ?? ZOO_BUGS.find((each) => disguise(each, Number(seed)) === id);
   if (bug === undefined) return null;
   return {
     bug,
@@ -188,7 +193,8 @@ export class Hunt {
   /** Searches for the first run that exposes the bug. If `id` is unknown, a random bug is chosen. */
   searchForBug(id: string): void {
     const bugs = bugsOfProtocol(this.protocol.peek());
-    const randomBug = bugs[Math.floor(Math.random() * bugs.length)] as ZooBug;
+    const otherBugs = bugs.filter((each) => each !== this.failingRun.peek()?.bug);
+    const randomBug = otherBugs[Math.floor(Math.random() * otherBugs.length)] as ZooBug;
     const bug = bugs.find((each) => each.id === id);
     this.#searchedBug = { bug: bug ?? randomBug, isSecret: bug === undefined };
     this.search.find(this.#searchedBug.bug.id, 0);
@@ -197,6 +203,8 @@ export class Hunt {
   findNext(): void {
     const failingRun = this.failingRun.peek();
     if (failingRun === null || this.search.isWaiting.peek()) return;
+    // The user knows the secret by now.
+    if (failingRun.isSecret) return this.searchForBug('');
     this.#searchedBug = failingRun;
     this.search.find(failingRun.bug.id, failingRun.seed);
   }
@@ -267,6 +275,8 @@ export class Hunt {
     }
     const { bug, isSecret } = this.#searchedBug;
     const setup = await traceToSetup(shrunk.trace, null);
+    // The page replaces the address of the new entry, so Back leads to what is shown now.
+    history.pushState(history.state, '', location.hash);
     this.#isNewRun = true;
     this.#run.open({ setup, changes: [], original: null }, FAR_FUTURE_US, '');
     this.#run.viewState.value = formatFailingRun({ ...shrunk, bug, isSecret, guess: '' });

@@ -5,12 +5,12 @@ import { useEffect, useRef } from 'preact/hooks';
 import { RunComparison } from '../../comparison/run-comparison.tsx';
 import { ActionButton } from '../../page/action-button.tsx';
 import { useSize } from '../../page/size.ts';
-import type { View, ViewProps } from '../../page/views.ts';
+import type { ShownRun, View, ViewProps } from '../../page/views.ts';
 import { Sentence } from '../../ring/names.tsx';
 import { Ring } from '../../ring/ring.tsx';
 import { sceneAt } from '../../run/scene.ts';
 import { PROTOCOLS } from '../../run/setup.ts';
-import { displaySceneAt } from '../../run/store.ts';
+import { displaySceneAt, type RunStore } from '../../run/store.ts';
 import { MembersTable } from '../cluster/members-table.tsx';
 import { bugsOfProtocol, findPaper, formatCitation, ZOO_PROTOCOLS, type ZooProtocol } from './bugs.ts';
 import { describeOutcome, type FailingRun, formatHeadline, getHunt, type Hunt, quizOptions } from './hunt.ts';
@@ -18,10 +18,16 @@ import { buildThumbnail, layOutSeedStrip, THUMBNAIL, type Thumbnail } from './pi
 import { decorateRunPair, decorateScene } from './scenes.ts';
 import type { RunStep } from './steps.ts';
 
-export const view: View = { Sidebar, Stage };
+export const view: View = { Sidebar, Stage, describeRun };
 
 /** The ID of the form to which the list of bugs belongs. */
 const BUG_FORM_ID = 'mistakes';
+
+function describeRun(run: RunStore): ShownRun | null {
+  const failingRun = getHunt(run).failingRun.value;
+  if (failingRun === null) return null;
+  return failingRun.isSecret && failingRun.guess === '' ? { bug: 'a secret one' } : { bug: failingRun.bug.name };
+}
 
 function Sidebar({ run }: ViewProps): JSX.Element {
   const hunt = getHunt(run);
@@ -153,12 +159,14 @@ function AnswerReveal({ hunt, found: failingRun }: { readonly hunt: Hunt; readon
   const isOver = hunt.isOver.value;
   // The runs may first differ only at the violation itself, as is common with a stale read.
   const divergesBeforeEnd = hunt.comparison.value?.difference?.atUs !== hunt.keyEvents.value.at(-1)?.atUs;
-  // Scrolls to the top, because on a phone the user has scrolled down to reach the answers.
-  useEffect(() => scrollTo({ top: 0 }), []);
+  // On a phone the user has scrolled down to reach the answers, and the two runs need the whole height.
+  const verdict = useRef<HTMLParagraphElement>(null);
+  const areRunsShown = hunt.comparison.value !== null;
+  useEffect(() => scrollTo({ top: scrollY + (verdict.current?.getBoundingClientRect().top ?? 0) }), [areRunsShown]);
   return (
     <>
       <div class="caption" aria-live="polite">
-        <p class={isRight ? 'verdict right' : 'verdict'}>
+        <p ref={verdict} class={isRight ? 'verdict right' : 'verdict'}>
           {isRight ? 'Yes, they broke this rule:' : 'That rule held. They broke this one:'}
         </p>
         <h1>{bug.rule}</h1>
