@@ -55,7 +55,7 @@ describe.skipIf(lacksChromium)("the lab's Consistency and Load views", () => {
 
   test('load: retries keep a service down until a retry budget or a circuit breaker is enabled', async () => {
     const page = await open('#load');
-    await waitForCaption(page, 'The service never comes back.');
+    await waitForCaption(page, 'The service is still down');
     await page.getByRole('switch', { name: 'Budget' }).click();
     await waitForCaption(page, 'The service is back 10 seconds later.');
     await page.keyboard.press('b');
@@ -75,7 +75,7 @@ describe.skipIf(lacksChromium)("the lab's Consistency and Load views", () => {
   test.each(LAYOUTS)('are accessible: $colorScheme, $viewport.width pixels wide', async (options) => {
     for (const [hash, text] of [
       ['#levels', 'lack x = 2'],
-      ['#load', 'never comes back'],
+      ['#load', 'is still down'],
     ] as const) {
       const page = await open(hash, options);
       await waitForCaption(page, text);

@@ -66,7 +66,7 @@ describe.skipIf(lacksChromium)('the end of a lesson', () => {
     await page.getByRole('heading', { name: 'payments go on' }).waitFor();
     await expectAccessible(page);
     await page.getByRole('button', { name: 'Retry storm' }).click();
-    await page.getByRole('heading', { name: 'never comes back' }).waitFor();
+    await page.getByRole('heading', { name: 'is still down' }).waitFor();
     await page.close();
   });
 });

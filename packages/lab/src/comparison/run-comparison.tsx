@@ -31,8 +31,14 @@ export function RunComparison({ scenes, difference, notes, outcome = null }: Run
   return (
     <div class="comparison">
       <p class={hasDiverged ? 'difference' : 'difference none'} role="status">
-        <b>{outcome !== null ? 'In the end' : hasDiverged ? differenceHeading : 'No difference yet'}</b>{' '}
-        <Sentence parts={caption.map(preventLineBreaks)} scene={EMPTY_SCENE} />
+        {scenes === null ? (
+          <b>Computing both runs…</b>
+        ) : (
+          <>
+            <b>{outcome !== null ? 'In the end' : hasDiverged ? differenceHeading : 'No difference yet'}</b>{' '}
+            <Sentence parts={caption.map(preventLineBreaks)} scene={EMPTY_SCENE} />
+          </>
+        )}
       </p>
       <RunPanel
         title="With the rule"

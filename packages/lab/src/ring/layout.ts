@@ -27,10 +27,17 @@ export interface Layout extends Size {
 
 /** In a picture narrower than this, descriptions are drawn under the replicas. */
 const NARROW_WIDTH = 720;
+/** The room for a replica's state beside it, if states are shown as text. */
+const STATE_TEXT_WIDTH = 210;
 /** The height of the row reserved for the clients' speech bubbles in a narrow picture. */
 const BUBBLE_ROW_HEIGHT = 26;
 
-export function computeLayout(memberCount: number, { width, height }: Size, hasClients = false): Layout {
+export function computeLayout(
+  memberCount: number,
+  { width, height }: Size,
+  hasClients = false,
+  hasStates = false,
+): Layout {
   const isNarrow = width < NARROW_WIDTH;
   const discRadius = isNarrow ? Math.max(23, Math.min(38, Math.min(width, height) * 0.068)) : memberCount > 5 ? 34 : 42;
   const haloRadius = discRadius + (isNarrow ? 5 : 10);
@@ -41,7 +48,7 @@ export function computeLayout(memberCount: number, { width, height }: Size, hasC
   const margin = isNarrow ? 6 : 44;
   const topSpace = isNarrow && hasClients ? BUBBLE_ROW_HEIGHT : 0;
   const freeHeight = height - 2 * (haloRadius + margin) - bottomSpace - topSpace;
-  const sideMargin = isNarrow ? haloRadius + 26 : haloRadius + 150;
+  const sideMargin = isNarrow ? haloRadius + 26 : haloRadius + (hasStates ? STATE_TEXT_WIDTH : 150);
   const radiusX = Math.min((width / 2 - sideMargin) / horizontalExtent, 250);
   const radiusY = Math.min(freeHeight / (1 + extentBelowCentre), isNarrow ? radiusX : 250);
   const x = width / 2;

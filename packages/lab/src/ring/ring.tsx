@@ -51,9 +51,10 @@ export function Ring({
   const { elementRef, size } = useSize();
   const memberCount = scene?.members.length ?? 0;
   const hasClients = scene?.clients !== undefined;
+  const hasStates = scene?.members.some(({ state }) => state !== undefined) === true;
   const layout = useMemo(
-    () => computeLayout(memberCount, size.value, hasClients),
-    [memberCount, size.value, hasClients],
+    () => computeLayout(memberCount, size.value, hasClients, hasStates),
+    [memberCount, size.value, hasClients, hasStates],
   );
   const shapes = scene !== null && memberCount > 0 && size.value.width > 0 ? ringShapes(scene, layout) : null;
   const partitionBoundary = showsSideLabels ? (shapes?.partitionBoundary ?? null) : null;
@@ -86,7 +87,7 @@ type Line = readonly [Point, Point];
 
 type PointerEvents = Pick<
   SVGAttributes<SVGSVGElement>,
-  'onPointerDown' | 'onPointerMove' | 'onPointerUp' | 'onPointerLeave' | 'onClickCapture'
+  'onPointerDown' | 'onPointerMove' | 'onPointerUp' | 'onPointerLeave' | 'onPointerCancel' | 'onClickCapture'
 >;
 
 /** Handles dragging a line through the ring, and clicking a message. `dragLine` is the line dragged so far. */
@@ -117,9 +118,18 @@ function usePointer(shapes: RingShapes, actions: RingActions): { dragLine: Line 
   const onPointerMove = (event: PointerEvent): void => {
     if (line.value !== null) line.value = [line.value[0], eventPoint(event)];
   };
+  // The browser cancels a touch that turns out to scroll the page.
+  const onPointerCancel = (): void => void (line.value = null);
   return {
     dragLine,
-    events: { onPointerDown, onPointerMove, onPointerUp: endDrag, onPointerLeave: endDrag, onClickCapture },
+    events: {
+      onPointerCancel,
+      onPointerDown,
+      onPointerMove,
+      onPointerUp: endDrag,
+      onPointerLeave: endDrag,
+      onClickCapture,
+    },
   };
 }
 

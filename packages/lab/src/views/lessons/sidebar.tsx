@@ -122,11 +122,11 @@ function Quiz(props: QuizProps): JSX.Element {
   useEffect(() => {
     // Moves the focus to the next step's link, so that users who answered by keyboard can continue by keyboard.
     if (!isAnswerSeen || container.current === null) return;
-    const usesKeyboard = document.activeElement?.matches(':focus-visible') === true;
-    // The picture stays in view, unless a keyboard user needs to see the link, or a wrong guess needs its correction.
+    // The explanation matters more than the top of the picture, if the window cannot hold both.
+    scrollToPicture();
+    container.current.querySelector('.main')?.scrollIntoView({ block: 'nearest' });
     if (container.current.contains(document.activeElement))
-      container.current.querySelector<HTMLElement>('.main')?.focus({ preventScroll: !usesKeyboard });
-    if (isGuessWrong) container.current.querySelector('.answer')?.scrollIntoView({ block: 'nearest' });
+      container.current.querySelector<HTMLElement>('.main')?.focus();
   }, [isAnswerSeen]);
   return (
     <div ref={container}>

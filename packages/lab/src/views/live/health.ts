@@ -2,7 +2,7 @@
 import type { LiveState } from '../../../live-api.d.ts';
 import type { SentenceParts } from '../../ring/names.tsx';
 import { findLeader, type Scene, type SceneMember } from '../../run/scene.ts';
-import { type Caption, NUMBER_WORDS } from '../cluster/caption.ts';
+import { type Caption, NUMBER_WORDS } from '../cluster/words.ts';
 import { formatCount } from '../format-numbers.ts';
 import { computeLag } from './live-scene.ts';
 

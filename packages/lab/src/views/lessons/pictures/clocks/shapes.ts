@@ -9,6 +9,9 @@ export interface EventShape {
   /** The vertical centres of the label and of the timestamp. Both are placed away from the message arrows. */
   readonly textY: number;
   readonly timeY: number;
+  /** Their horizontal centres, which leave `x` if a neighbour on the lane needs the room. */
+  readonly textX: number;
+  readonly timeX: number;
   /**
    * The event's label. A receive event has none, because the matching send is already labelled. However, every event is
    * labelled while the merged event log is shown (`Frame.sortedBy` is not null).
@@ -65,23 +68,47 @@ export function diagramShapes(
         },
       ];
     }),
-    events: events.map((event, i) => {
-      const appearance = appearanceAt(i);
-      const time = appearance === 'masked' ? '?' : formatTimestamp(event, clock);
-      const text = event.type === 'receive' && sortedBy === null ? '' : event.text;
-      const direction = event.computer === COMPUTERS[0] ? -1 : 1;
-      return {
-        x: columnX(i),
-        y: laneY(event.computer),
-        textY: laneY(event.computer) + direction * 52,
-        timeY: laneY(event.computer) + direction * 27,
-        text,
-        time,
-        width: time.length * 6.7 + (isNarrow ? 9 : 16),
-        appearance,
-      };
-    }),
+    events: separateLabels(
+      width,
+      events.map((event, i) => {
+        const appearance = appearanceAt(i);
+        const time = appearance === 'masked' ? '?' : formatTimestamp(event, clock);
+        const text = event.type === 'receive' && sortedBy === null ? '' : event.text;
+        const direction = event.computer === COMPUTERS[0] ? -1 : 1;
+        return {
+          x: columnX(i),
+          y: laneY(event.computer),
+          textY: laneY(event.computer) + direction * 52,
+          timeY: laneY(event.computer) + direction * 27,
+          text,
+          time,
+          width: time.length * 6.7 + (isNarrow ? 9 : 16),
+          appearance,
+        };
+      }),
+    ),
   };
+}
+
+const LABEL_CHARACTER_WIDTH = 7;
+const LABEL_GAP = 3;
+
+type UnplacedEvent = Omit<EventShape, 'textX' | 'timeX'>;
+
+function separateLabels(diagramWidth: number, events: readonly UnplacedEvent[]): EventShape[] {
+  /** Moves each label left until it ends before the next one on its lane, or before the edge. */
+  const place = (getWidth: (event: UnplacedEvent) => number): number[] => {
+    const limitsByLane = new Map<number, number>();
+    const placeOne = (event: UnplacedEvent): number => {
+      const x = Math.min(event.x, (limitsByLane.get(event.y) ?? diagramWidth) - getWidth(event) / 2);
+      limitsByLane.set(event.y, x - getWidth(event) / 2 - LABEL_GAP);
+      return x;
+    };
+    return events.toReversed().map(placeOne).reverse();
+  };
+  const textXs = place(({ text }) => text.length * LABEL_CHARACTER_WIDTH);
+  const timeXs = place(({ width }) => width);
+  return events.map((event, i) => ({ ...event, textX: textXs[i] as number, timeX: timeXs[i] as number }));
 }
 
 export function formatTimestamp({ wallTime, lamport, vector }: ClockEvent, clock: Clock): string {

@@ -59,18 +59,18 @@ function Diagram({ shapes: { lanes, messages, events, left }, width, height }: D
 }
 
 function Event({
-  event: { x, y, textY, timeY, text, time, width, appearance },
+  event: { x, y, textX, textY, timeX, timeY, text, time, width, appearance },
 }: {
   readonly event: EventShape;
 }): JSX.Element {
   return (
     <g class={`event ${appearance}`}>
       <circle class="dot" cx={x} cy={y} r="7" />
-      <text class="what" x={x} y={textY + 5} text-anchor="middle">
+      <text class="what" x={textX} y={textY + 5} text-anchor="middle">
         {text}
       </text>
-      <rect class="time-box" x={x - width / 2} y={timeY - 11} width={width} height="22" rx="4" />
-      <text class="time-text" x={x} y={timeY + 4.5} text-anchor="middle">
+      <rect class="time-box" x={timeX - width / 2} y={timeY - 11} width={width} height="22" rx="4" />
+      <text class="time-text" x={timeX} y={timeY + 4.5} text-anchor="middle">
         {time}
       </text>
     </g>
@@ -89,12 +89,11 @@ const VERBS = { event: 'makes a', send: 'sends', receive: 'gets' } as const;
 function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: SortOrder }): JSX.Element {
   const [sortColumn, setSortColumn] = useState(sortedBy);
   const columns = COLUMNS.slice(0, COLUMNS.findIndex(([clock]) => clock === frame.clock) + 1);
-  const rowClass = (index: number): string =>
-    frame.highlightedIndexes.includes(index)
-      ? 'is-highlighted'
-      : frame.causalHistory.includes(index)
-        ? 'in-history'
-        : '';
+  const rowClass = (index: number): string => {
+    if (frame.highlightedIndexes.includes(index)) return 'is-highlighted';
+    if (frame.causalHistory.length === 0) return '';
+    return frame.causalHistory.includes(index) ? 'in-history' : 'faded';
+  };
   return (
     <div class="joined">
       <table aria-label="The logs of all three computers">

@@ -65,7 +65,11 @@ export function trackShapes(track: Track, { atMs: nowMs, untilMs }: Timeline, { 
   // the label beside it.
   const newLeaderSpan = spans.findLast((span) => span.state === 'leads' && span.x === timeToX(shownUntilMs));
   if (newLeaderSpan !== undefined)
-    names.push({ x: newLeaderSpan.x + 8, y: newLeaderSpan.y + newLeaderSpan.height / 2 + 4, text: 'new leader' });
+    names.push({
+      x: newLeaderSpan.x + 8,
+      y: newLeaderSpan.y + newLeaderSpan.height / 2 + 4,
+      text: newLeaderSpan.x + 8 + 10 * CHAR_WIDTH <= width ? 'new leader' : 'leads',
+    });
   const { rows, groupNames, backgrounds, bottom } = layOutRows(track, left, top, { width, height });
   names.push(...groupNames);
   const calls = callsAt(track, shownUntilMs).map(({ row, kind, fromMs, toMs, outcome }) => {
@@ -88,11 +92,9 @@ export function trackShapes(track: Track, { atMs: nowMs, untilMs }: Timeline, { 
     };
   });
   // The run ends when the loss is detected, so the space to the right of the current time is free for the label.
-  const lossText = width < 600 ? '← lost' : '← saved, then lost';
-  const lossLabel =
-    lostWriteRings[0] === undefined
-      ? null
-      : { x: timeToX(shownUntilMs) + 12, y: lostWriteRings[0].cy + 4, text: lossText };
+  const lossX = timeToX(shownUntilMs) + 8;
+  const lossText = ['← saved, then lost', '← lost'].find((text) => lossX + text.length * CHAR_WIDTH <= width) ?? 'lost';
+  const lossLabel = lostWriteRings[0] === undefined ? null : { x: lossX, y: lostWriteRings[0].cy + 4, text: lossText };
   const tickIntervalMs = untilMs <= 5_000 ? 1_000 : width < 600 ? 4_000 : 2_000;
   const ticks = Array.from({ length: Math.ceil(untilMs / tickIntervalMs) }, (_, i) => {
     return { x: timeToX(i * tickIntervalMs), y: bottom + 13, text: `${(i * tickIntervalMs) / 1_000} s` };
