@@ -3,17 +3,11 @@
  * explain a violation.
  */
 
-import { checkLinearizable, type HistoryEvent, type InitialValues, type Verdict } from '@polder/core/checkers';
-import { inferInitialValues } from '@polder/core/checkers/internal';
-import { PolderError, parseExactJson } from '@polder/core/internal';
+import { checkLinearizable, type HistoryEvent, type Verdict } from '@polder/core/checkers';
+import { type InitialValueFlags, inferInitialValues } from '@polder/core/checkers/internal';
+import { parseExactJson } from '@polder/core/internal';
 import { InvalidArgumentError } from 'commander';
 import { shellQuote } from '../shell-command.ts';
-
-/** The combined values of all `--first-value` flags. */
-export interface InitialValueFlags extends InitialValues {
-  /** Whether to infer the initial values of the remaining keys from their first responses. */
-  readonly shouldInfer?: boolean;
-}
 
 const INFER_KEYWORD = 'seen';
 const MAX_SHOWN_KEYS = 8;
@@ -43,33 +37,14 @@ function tryParseJson(json: string): unknown {
   }
 }
 
-/**
- * Returns the initial values for the checker, and an output line that lists the inferred values. Throws if a flag names
- * a key that is not in the history, because that is probably a typo.
- */
-export function resolveInitialValues(
-  { shouldInfer, ...explicitValues }: InitialValueFlags,
-  events: readonly HistoryEvent[],
-): { readonly values: InitialValues; readonly lines: readonly string[] } {
-  const keys = new Set(events.map(({ key }) => key));
-  const unknownKey = [...(explicitValues.firstValues?.keys() ?? [])].find((key) => !keys.has(key));
-  if (unknownKey !== undefined) {
-    const problem = `--first-value names the key ${JSON.stringify(unknownKey)}, which no operation uses`;
-    const knownKeys = [...keys].slice(0, MAX_SHOWN_KEYS).map((key) => JSON.stringify(key));
-    throw new PolderError('InvalidFirstValue', `${problem}. Use one of ${knownKeys.join(', ')}`);
-  }
-  if (shouldInfer !== true) return { values: explicitValues, lines: [] };
-  const inferred = [...inferInitialValues(events)].filter(([key]) => explicitValues.firstValues?.has(key) !== true);
-  const nonNull = inferred.filter(([, value]) => value !== null);
+/** Returns an output line that lists the inferred initial values. */
+export function formatInferredValues(inferredValues: ReadonlyMap<string, unknown>): string {
+  const nonNull = [...inferredValues].filter(([, value]) => value !== null);
   const list = nonNull
     .slice(0, MAX_SHOWN_KEYS)
     .map(([key, value]) => (key === '' ? toJson(value) : `${key}=${toJson(value)}`));
   if (nonNull.length > MAX_SHOWN_KEYS) list.push(`and ${nonNull.length - MAX_SHOWN_KEYS} more`);
-  const line = `first values, inferred from the first responses: ${nonNull.length === 0 ? 'none' : list.join(', ')}`;
-  return {
-    values: { ...explicitValues, firstValues: new Map([...inferred, ...(explicitValues.firstValues ?? [])]) },
-    lines: [line],
-  };
+  return `first values, inferred from the first responses: ${nonNull.length === 0 ? 'none' : list.join(', ')}`;
 }
 
 /** If a different initial value could explain a violation, describes the assumed value and how to change it. */

@@ -1,13 +1,12 @@
-import { FORMATS } from '@polder/core/checkers/internal';
+import { EVENT_ORDERS, FORMATS, listCheckModels } from '@polder/core/checkers/internal';
 import { type Command, Option } from 'commander';
 import { withExitCodes } from '../command-help.ts';
 import type { ExitCode } from '../exit-code.ts';
 import { integerParser } from '../integer-flag.ts';
 import { runForVerdict } from '../simulate/verdict.ts';
 import type { Terminal } from '../terminal.ts';
-import { CHECK_MODELS, type CheckFileOptions, checkFile, formatVerdictJson } from './check.ts';
+import { type CheckFileOptions, checkFile, formatVerdictJson } from './check.ts';
 import { addInitialValue } from './check-first-value.ts';
-import { EVENT_ORDERS } from './check-order.ts';
 
 export function addCheck(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
   const command = program
@@ -18,7 +17,7 @@ export function addCheck(program: Command, terminal: Terminal, setExit: (code: E
       new Option(
         '--model <model>',
         'kind of object or isolation level to check (default: derived from the operations)',
-      ).choices(CHECK_MODELS),
+      ).choices(listCheckModels()),
     )
     .addOption(
       new Option('--format <format>', 'format of the file (default: derived from its content)').choices(FORMATS),

@@ -1,46 +1,8 @@
-import {
-  checkTransactions,
-  type HistoryEvent,
-  pairOperations,
-  type TransactionModel,
-  type TransactionVerdict,
-} from '@polder/core/checkers';
-
-export const TRANSACTION_MODELS = [
-  'read-uncommitted',
-  'read-committed',
-  'snapshot-isolation',
-  'serializable',
-  'strong-session-serializable',
-  'strict-serializable',
-] as const satisfies readonly TransactionModel[];
+import type { TransactionVerdict } from '@polder/core/checkers';
 
 const MAX_SHOWN_VIOLATIONS = 5;
 const EMPTY_KEYS_ADVICE =
   'this assumes that all keys were initially empty; if not, start the file with a transaction that writes their values';
-
-/**
- * Whether to use the transaction checker. True if `model` is an isolation level. Without a model, true if the history
- * contains transactions.
- */
-export function shouldCheckTransactions(events: readonly HistoryEvent[], model: string | undefined): boolean {
-  return findTransactionModel(model) !== undefined || (model === undefined && events.some(({ f }) => f === 'txn'));
-}
-
-export function checkTransactionHistory(
-  events: readonly HistoryEvent[],
-  model: string | undefined,
-  describePosition: (position: number) => string,
-): TransactionVerdict {
-  const verdict = checkTransactions(pairOperations(events, describePosition), {
-    model: findTransactionModel(model) ?? 'serializable',
-  });
-  const nonTransactionIndex = events.findIndex(({ f }) => f !== 'txn');
-  if (nonTransactionIndex < 0) return verdict;
-  // The verdict is unreliable, because a transaction may have read a value that a non-transactional operation wrote.
-  const reason = `${describePosition(nonTransactionIndex)} is not a transaction; check transactions and other operations separately`;
-  return { ...verdict, result: 'unknown', reason };
-}
 
 export function formatTransactionVerdict(verdict: TransactionVerdict): string {
   const { model, transactions, violations, tolerated } = verdict;
@@ -76,8 +38,4 @@ function formatResult(verdict: TransactionVerdict): string {
     case 'unknown':
       return `unknown: ${reason ?? 'the search gave up'}`;
   }
-}
-
-function findTransactionModel(name: string | undefined): TransactionModel | undefined {
-  return TRANSACTION_MODELS.find((model) => model === name);
 }

@@ -1,11 +1,9 @@
-import { type EventLog, findRaces, type Trace } from '@polder/core/clocks';
-import { countRaces, directCauses, eventName } from '@polder/core/clocks/internal';
+import type { EventLog, Trace } from '@polder/core/clocks';
+import { countRaces, directCauses, eventName, summarizeRaces } from '@polder/core/clocks/internal';
 import { ExitCode } from '../exit-code.ts';
 import { pluralize } from '../format-count.ts';
 import { formatTable } from '../terminal.ts';
 import { formatClockProblem, readTraces, type TraceOptions } from './trace-file.ts';
-
-const MAX_RACES_SHOWN = 3;
 
 /** Summarizes every trace of the file. The exit code is 1 if any clock is malformed. */
 export function summarizeTraces(
@@ -55,14 +53,12 @@ function formatTrace(path: string, { label, result, skipped }: Trace, traceNumbe
 }
 
 function formatRaces(log: EventLog): string[] {
-  const counts = countRaces(log);
-  if (counts.length === 0) return log.keys.length === 0 ? [] : [`no races on ${pluralize(log.keys.length, 'key')}`];
-  const total = counts.reduce((sum, { count }) => sum + count, 0);
+  const { count, keyCount, examples } = summarizeRaces(log);
+  if (count === 0) return log.keys.length === 0 ? [] : [`no races on ${pluralize(log.keys.length, 'key')}`];
   const lines = [
-    `${pluralize(total, 'race')} (pairs of concurrent events) on ${counts.length} of ${pluralize(log.keys.length, 'key')}, such as:`,
+    `${pluralize(count, 'race')} (pairs of concurrent events) on ${keyCount} of ${pluralize(log.keys.length, 'key')}, such as:`,
   ];
-  for (const { key, first, second } of findRaces(log)) {
-    if (lines.length > MAX_RACES_SHOWN) break;
+  for (const { key, first, second } of examples) {
     lines.push(`  ${JSON.stringify(key)}: ${eventName(log.event(first))} and ${eventName(log.event(second))}`);
   }
   return lines;

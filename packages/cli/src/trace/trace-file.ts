@@ -1,18 +1,11 @@
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import {
-  type ClockProblem,
-  type EventId,
-  type EventLog,
-  readShiViz,
-  type ShiVizPatterns,
-  type Trace,
-} from '@polder/core/clocks';
+import { readEventLogs } from '@polder/core/checkers/internal';
+import type { ClockProblem, EventId, EventLog, ShiVizPatterns, Trace } from '@polder/core/clocks';
 import { PolderError } from '@polder/core/internal';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { readTextFile, STANDARD_INPUT } from '../files/text-file.ts';
 import { joinLogs } from './joined-logs.ts';
-import { isJsonLog, readJsonLog } from './json-log.ts';
 
 /** The file extension of the members' event logs. */
 export const EVENT_LOG_EXTENSION = '.shiviz';
@@ -33,9 +26,7 @@ export interface TraceOptions extends Partial<ShiVizPatterns> {
 /** Reads all traces (recorded runs) of a file. Throws (exit code 2) if the file is unreadable or not a log. */
 export function readTraces(path: string, options: TraceOptions): Trace[] {
   try {
-    const text = readLogText(path);
-    const hasPatterns = options.parser !== undefined || options.delimiter !== undefined;
-    return !hasPatterns && isJsonLog(text) ? [readJsonLog(text)] : readShiViz(text, options);
+    return readEventLogs(readLogText(path), options);
   } catch (cause) {
     const isExpected =
       cause instanceof PolderError || cause instanceof CommandError || (cause instanceof Error && 'code' in cause);

@@ -1,9 +1,7 @@
 /** What Polder's other packages need. These names are not public, and may change in any release. */
 
-export { logFromJsonValues } from '../clocks/event-log/json-events.ts';
 export { PAXOS } from '../consensus/paxos/protocol.ts';
 export { RAFT } from '../consensus/raft/protocol.ts';
-export { parseJsonValues } from './checkers/formats/json-values.ts';
 export { explore } from './explore/explorer.ts';
 export type { Model } from './explore/model.ts';
 export { BUGS, getSearchScenario, SEARCHES, type SearchName } from './protocols/catalog.ts';

@@ -43,6 +43,23 @@ export function* findRaces(log: EventLog): Generator<Race> {
   }
 }
 
+const MAX_EXAMPLES = 3;
+
+export interface RaceSummary {
+  readonly count: number;
+  /** The number of keys that have a race. */
+  readonly keyCount: number;
+  /** The first few races, which `polder trace summary` and the lab name. */
+  readonly examples: readonly Race[];
+}
+
+export function summarizeRaces(log: EventLog): RaceSummary {
+  const counts = countRaces(log);
+  const examples: Race[] = [];
+  for (const race of counts.length === 0 ? [] : findRaces(log)) if (examples.push(race) === MAX_EXAMPLES) break;
+  return { count: counts.reduce((sum, { count }) => sum + count, 0), keyCount: counts.length, examples };
+}
+
 function eventsByKey(log: EventLog): EventId[][][] {
   const byKey = log.keys.map(() => Array.from({ length: log.slots }, (): EventId[] => []));
   for (let slot = 0; slot < log.slots; slot++) {

@@ -1,5 +1,6 @@
-import { type CheckOptions, checkLinearizable, type HistoryEvent, type Verdict } from '@polder/core/checkers';
-import { findAlternativeModels } from '@polder/core/checkers/internal';
+import type { HistoryEvent } from '../history.ts';
+import { type CheckOptions, checkLinearizable, type Verdict } from '../linearizable.ts';
+import { findAlternativeModels } from '../models/infer.ts';
 
 /**
  * Calls `checkLinearizable`. Some histories fit several models, for example read-only histories. Unless all of these

@@ -1,5 +1,5 @@
 /** A history's lines and its `time` fields can tell different orders, as when two clients' logs are concatenated. */
-import type { RecordedHistory } from '@polder/core/checkers';
+import type { RecordedHistory } from '../formats/recorded-history.ts';
 
 export const EVENT_ORDERS = ['lines', 'time'] as const;
 

@@ -1,0 +1,35 @@
+/** Reads event logs for `polder trace` and the lab. It is not in `clocks`, because it needs the histories' JSON parser. */
+import { PolderError } from '../../../base/error.ts';
+import { logFromJsonValues } from '../../../clocks/event-log/json-events.ts';
+import type { ShiVizPatterns } from '../../../clocks/event-log/shiviz-pattern.ts';
+import { readShiViz, type Trace } from '../../../clocks/event-log/shiviz-reader.ts';
+import { parseJsonValues } from './json-values.ts';
+
+/** Matches a line that begins a JSON object, an array of objects, or an empty array. */
+const JSON_START = /^[ \t]*(?:\[\s*[{\]]|\{\s*")/m;
+/** Matches a ShiViz pattern in the first line. */
+const SHIVIZ_HEADER = /^.*\(\?<clock>/;
+/** Matches a process name before its clock. In JSON, a word in that place is a key with its colon, or only punctuation. */
+const SHIVIZ_CLOCK_LINE = /^(?:\d+ )?(?![[\]},]+ )(?:[^\s"]+|"[^\s"]+") \{/m;
+
+/**
+ * Reads a ShiViz log, or the events of an `EventRecorder` that were saved as a JSON array or as JSON Lines. `text` comes
+ * from `decodeText`. With a pattern, it is always read as ShiViz.
+ */
+export function readEventLogs(text: string, patterns: Partial<ShiVizPatterns> = {}): Trace[] {
+  const hasPatterns = patterns.parser !== undefined || patterns.delimiter !== undefined;
+  return !hasPatterns && isJsonLog(text) ? [readJsonLog(text)] : readShiViz(text, patterns);
+}
+
+/** Whether the text is JSON. The start alone cannot tell, because an event's text in a ShiViz log may be JSON too. */
+function isJsonLog(text: string): boolean {
+  return JSON_START.test(text) && !SHIVIZ_HEADER.test(text) && !SHIVIZ_CLOCK_LINE.test(text);
+}
+
+/** Throws, with the line number, if the text has anything other than events. */
+function readJsonLog(text: string): Trace {
+  const result = logFromJsonValues(parseJsonValues(text));
+  if (result.type === 'valid' && result.log.size === 0)
+    throw new PolderError('MalformedEvent', 'the JSON array is empty: save it after the events have been recorded');
+  return { label: '', result, skipped: { count: 0, firstLine: 0 } };
+}
