@@ -1,8 +1,9 @@
 /** Tests opening traces, histories and logs in the lab, with the mouse and with the keyboard. */
 import { readFileSync } from 'node:fs';
+import { gzipSync } from 'node:zlib';
 import type { BrowserContextOptions, Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
-import { expectAccessible, LAYOUTS, lacksChromium, serveLab } from './lab-page.ts';
+import { expectAccessible, expectAccessibleInAllLayouts, LAYOUTS, lacksChromium, serveLab } from './lab-page.ts';
 
 const read = (file: string): string => readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8');
 const TRACE = read('test/traces/no-room-for-a-peers-snapshot.trace.json');
@@ -12,6 +13,19 @@ const HISTORY = `{:process 0, :type :invoke, :f :write, :value 3}
 {:process 1, :type :invoke, :f :read, :value nil}
 {:process 1, :type :ok, :f :read, :value nil}
 `;
+const HISTORY_WITH_REVERSED_TIMES = [
+  { process: 1, type: 'invoke', f: 'read', value: null, time: 7 },
+  { process: 1, type: 'ok', f: 'read', value: null, time: 8 },
+  { process: 0, type: 'invoke', f: 'write', value: 1, time: 1 },
+  { process: 0, type: 'ok', f: 'write', value: 1, time: 2 },
+];
+const RACING_EVENTS = [
+  { process: 'ann', clock: { ann: 1 }, kind: 'local', key: 'cart', text: 'adds', data: { item: '<b>milk' } },
+  { process: 'ben', clock: { ben: 1 }, kind: 'local', key: 'cart', text: 'empties' },
+];
+const RACING_LOG = 'ann {"ann":1} local cart\nadds\nben {"ben":1} local cart\nempties\n';
+
+const toJsonLines = (values: readonly object[]): string => values.map((value) => JSON.stringify(value)).join('\n');
 
 describe.skipIf(lacksChromium)('files in the lab', () => {
   const lab = serveLab();
@@ -50,7 +64,64 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
     await waitForSelectedEvent(page, /^shop, event 1: order 17 arrives/);
     await dropFile(page, '<b>notes</b>.txt', 'Dear diary');
     await page.getByRole('alert').filter({ hasText: 'none of the known formats' }).waitFor();
+    await page.close();
+  });
+
+  test('a history whose verdict depends on the order of its times is undecided', async () => {
+    const page = await openRunsView();
+    await dropFile(page, 'joined.jsonl', toJsonLines(HISTORY_WITH_REVERSED_TIMES));
+    await waitForTitle(page, /^The checker cannot decide/);
+    await page.getByText('The times run backwards in line 3, and the verdict depends on it').waitFor();
+    await page.close();
+  });
+
+  test.each([
+    ['a JSON array', JSON.stringify(RACING_EVENTS)],
+    ['JSON Lines', toJsonLines(RACING_EVENTS)],
+  ])('recorded events open as %s, and show their key and data', async (_, text) => {
+    const page = await openRunsView();
+    await dropFile(page, 'events.json', text);
+    await waitForTitle(page, /^2 events of 2 processes/);
+    await page.getByRole('button', { name: 'Next event' }).click();
+    await waitForSelectedEvent(page, /^ann, event 1: adds \(key "cart", data {"item":"<b>milk"}, line 1\)/);
+    await page.close();
+  });
+
+  test('a race in a ShiViz log is named, and leads to its event in its own run', async () => {
+    const page = await openRunsView();
+    await dropFile(page, 'cart.log', RACING_LOG);
+    await page.getByText('1 race (concurrent events with one key) on 1 of 1 key.').waitFor();
+    await expectAccessibleInAllLayouts(page);
+    await dropFile(page, 'runs.log', `=== calm ===\ncy {"cy":1} local -\nwaits\n=== busy ===\n${RACING_LOG}`);
+    await page.getByRole('button', { name: '"cart": ann:1 and ben:1 busy' }).click();
+    await waitForSelectedEvent(page, /^ann, event 1: adds/);
+    await page.getByRole('button', { name: 'calm' }).click();
+    await page.getByRole('button', { name: 'calm', pressed: true }).waitFor();
+    await page.close();
+  });
+
+  test.each([
+    ['its reader', 'Dear diary'],
+    ['the checker', HISTORY.replaceAll(':write', ':fly')],
+  ])('a file that %s refuses leaves only the error on the page', async (_, text) => {
+    const page = await openRunsView();
+    await dropFile(page, 'valid.edn', HISTORY.replace(':ok, :f :read, :value nil', ':ok, :f :read, :value 3'));
+    await waitForTitle(page, /^One order explains/);
+    await dropFile(page, 'refused.txt', text);
+    await page.locator('.problem').waitFor();
+    expect(await page.locator('.verdict, .file-name, .diagram, .chosen').count()).toBe(0);
+    await expectAccessible(page);
+    await dropFile(page, 'shop.log', LOG);
     await waitForTitle(page, /^16 events/);
+    await page.locator('.diagram canvas').waitFor();
+    await page.close();
+  });
+
+  test('a compressed history is unpacked', async () => {
+    const page = await openRunsView();
+    const file = { name: 'history.edn.gz', mimeType: 'application/gzip', buffer: gzipSync(HISTORY) };
+    await page.getByLabel('File to open').setInputFiles(file);
+    await waitForTitle(page, /^Process 1 read nothing/);
     await page.close();
   });
 

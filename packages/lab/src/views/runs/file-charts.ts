@@ -75,19 +75,24 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
 
 const MAX_LABEL_LENGTH = 28;
 
-/** Each mark's ID is its event's number in the log. */
-export function logChart(log: EventLog): Chart {
+/** Each mark's ID is its event's number in the log, plus `firstId`. */
+export function logChart(log: EventLog, firstId: number): Chart {
   const builder = new ChartBuilder();
   for (const process of log.processes) builder.lanes.push({ name: printableText(process), type: 'process' });
   const causes = Array.from({ length: log.size }, (_, event) => directCauses(log, event));
   const depths = causalDepths(log, causes);
   for (const [event, x] of depths.entries()) {
-    const { process, sequence, text, line } = log.event(event);
+    const { process, sequence, text, key, data, line } = log.event(event);
     const eventText = printableText(text).trim();
-    const lineSuffix = line === 0 ? '' : ` (line ${line})`;
-    const sentence = `${printableText(process)}, event ${sequence}: ${eventText}${lineSuffix}`;
+    const details = [
+      ...(key === null ? [] : [`key ${JSON.stringify(key)}`]),
+      ...(data === undefined ? [] : [`data ${JSON.stringify(data)}`]),
+      ...(line === 0 ? [] : [`line ${line}`]),
+    ];
+    const suffix = details.length === 0 ? '' : ` (${printableText(details.join(', '))})`;
+    const sentence = `${printableText(process)}, event ${sequence}: ${eventText}${suffix}`;
     builder.mark({
-      id: event,
+      id: firstId + event,
       lane: log.processSlotOf(event),
       x,
       text: sentence,

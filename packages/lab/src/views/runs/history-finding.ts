@@ -4,19 +4,16 @@
  */
 
 import {
-  checkKv,
-  checkLinearizable,
-  checkTransactions,
   clientOf,
   type HistoryEvent,
   type Operation,
   pairOperations,
   type RecordedHistory,
+  type TransactionVerdict,
   type TransactionViolation,
-  type Verdict,
   type Violation,
 } from '@polder/core/checkers';
-import { findAlternativeModels, isKvHistory } from '@polder/core/checkers/internal';
+import { checkRecordedHistory, type HistoryCheck, normalizeFunctionNames } from '@polder/core/checkers/internal';
 import { printableText } from '@polder/core/clocks/internal';
 import { replaceUnquoted } from '../../run/replace-unquoted.ts';
 import { capitalize } from '../capitalize.ts';
@@ -29,69 +26,49 @@ import type { Finding, Step } from './opened-file.ts';
  */
 const SHOWN_STEPS = 5;
 
-type CheckInput = Pick<RecordedHistory, 'where' | 'doubt' | 'leftOut'> & { readonly events: readonly HistoryEvent[] };
-
-/** Checks a history as `polder check` does: the kinds of operations determine the consistency model. */
-export function checkHistory({ events, where, doubt, leftOut }: CheckInput): Finding {
-  const notes = leftOut.map(
-    ({ what, count, firstLine }) => `Left out: ${what} (${count}, the first in line ${firstLine}).`,
-  );
-  if (events.length === 0) return unknownFinding('This file has no operations.', '', notes);
-  const finding = runChecker(events, where);
-  // Report no verdict if some lines could not be parsed: they might explain a violation, or hide one.
-  return doubt === null
-    ? { ...finding, notes: [...finding.notes, ...notes] }
-    : unknownFinding('This history cannot be checked reliably.', `${capitalize(doubt)}.`, notes);
+/** Describes the verdict of `polder check`. */
+export function describeCheck(check: HistoryCheck): Finding {
+  const { history, ignoredTimes } = check;
+  const finding = describeVerdict(check);
+  const notes = [
+    ...finding.notes,
+    ...(ignoredTimes === null ? [] : [`${capitalize(ignoredTimes)}.`]),
+    ...history.leftOut.map(
+      ({ what, count, firstLine }) => `Left out: ${what} (${count}, the first in line ${firstLine}).`,
+    ),
+  ];
+  return { ...finding, notes };
 }
 
-function runChecker(events: readonly HistoryEvent[], describeLocation: CheckInput['where']): Finding {
-  if (isKvHistory(events)) {
-    const { result, reason, violation } = checkKv(events, { where: describeLocation });
-    if (violation === undefined) return findingWithoutViolation(result, reason, events);
+function describeVerdict(check: HistoryCheck): Finding {
+  const { events, where } = check.history;
+  if (events.length === 0) return unknownFinding('This file has no operations.', '', []);
+  if (check.verdict.result === 'unknown') {
+    const detail = `${capitalize(check.verdict.reason ?? 'it gave up')}.`;
+    return unknownFinding('The checker cannot decide this history.', detail, ['For options, use polder check FILE.']);
+  }
+  if (check.type === 'transactions') return describeTransactions(check.verdict, check.history);
+  if (check.type === 'kv') {
+    const { violation } = check.verdict;
+    if (violation === undefined) return describeValidHistory(events);
     const { operation, sentence } = violation;
     const title = `No order explains what process ${printableText(String(clientOf(operation)))} was told.`;
-    return { result: 'broken', title, more: sentence, focus: chartEventId(operation), order: null, notes: [] };
+    const notes = ['This assumes that the store was empty at revision 1. If not, use polder check --first-revision.'];
+    return { result: 'broken', title, more: sentence, focus: chartEventId(operation), order: null, notes };
   }
-  if (events.some(({ f }) => f === 'txn')) return checkTransactionHistory(events, describeLocation);
-  const verdict = checkLinearizable(events, { where: describeLocation });
-  const { result, reason, violation, assumed } = verdict;
-  if (violation === undefined) return findingWithoutViolation(result, reason, events);
-  const passingModel = findPassingModel(events, verdict);
-  if (passingModel === null) {
-    const notes =
-      assumed === undefined ? [] : [`This assumes that ${assumed}. For another value, use polder check --first-value.`];
-    return { ...describeViolation(violation, pairOperations(events, describeLocation), 'Process'), notes };
-  }
-  return unknownFinding(
-    'These operations match two models.',
-    `They are wrong for a ${verdict.model}, but not for a ${passingModel}. Use polder check --model to choose the model.`,
-    [],
-  );
+  const { violation, assumed } = check.verdict;
+  if (violation === undefined) return describeValidHistory(events);
+  const notes =
+    assumed === undefined ? [] : [`This assumes that ${assumed}. For another value, use polder check --first-value.`];
+  return { ...describeViolation(violation, pairOperations(normalizeFunctionNames(events), where), 'Process'), notes };
 }
 
-/** Returns the name of another model that supports these operations and finds no violation, or null. */
-function findPassingModel(events: readonly HistoryEvent[], { model: checkedModel }: Verdict): string | null {
-  const passingModel = findAlternativeModels(events, checkedModel).find((model) => {
-    try {
-      return checkLinearizable(events, { model }).result !== 'invalid';
-    } catch {
-      return false;
-    }
-  });
-  return passingModel?.name ?? null;
-}
-
-function checkTransactionHistory(events: readonly HistoryEvent[], describeLocation: CheckInput['where']): Finding {
-  const nonTransactionIndex = events.findIndex(({ f }) => f !== 'txn');
-  if (nonTransactionIndex >= 0) {
-    const detail = `${capitalize(describeLocation(nonTransactionIndex))} is not a transaction, and it may have written what a transaction read.`;
-    return unknownFinding('Transactions and other operations are checked separately.', detail, []);
-  }
-  const operations = pairOperations(events, describeLocation);
-  const { result, reason, violations, caveat } = checkTransactions(operations, { model: 'serializable' });
+function describeTransactions({ violations, caveat }: TransactionVerdict, history: RecordedHistory): Finding {
   const [violation] = violations;
-  if (result === 'valid') {
-    const [strictViolation] = checkTransactions(operations, { model: 'strict-serializable' }).violations;
+  if (violation === undefined) {
+    const strict = checkRecordedHistory(history, { model: 'strict-serializable' });
+    const [strictViolation] =
+      strict.type === 'transactions' && strict.verdict.result === 'invalid' ? strict.verdict.violations : [];
     const notes = [
       ...(strictViolation === undefined ? [] : [`They are not strictly serializable: ${strictViolation.sentence}`]),
       ...(caveat === undefined ? [] : [`This is not a proof: ${caveat}.`]),
@@ -100,7 +77,6 @@ function checkTransactionHistory(events: readonly HistoryEvent[], describeLocati
       'The transactions were checked for serializability, which allows an order that contradicts real time.';
     return { result: 'kept', title: 'No anomaly was found.', more: detail, focus: null, order: null, notes };
   }
-  if (violation === undefined) return findingWithoutViolation(result, reason, events);
   const { anomaly, sentence, transactions } = violation;
   const title =
     transactions.length > 1
@@ -109,7 +85,8 @@ function checkTransactionHistory(events: readonly HistoryEvent[], describeLocati
   const last = transactions.at(-1);
   const focus = last === undefined ? null : chartEventId(last as Operation);
   const detail = `${sentence} This is called ${anomaly}.`;
-  return { result: 'broken', title, more: detail, focus, order: describeCycle(violation), notes: [] };
+  const notes = anomaly === 'thin-air-read' ? ['This assumes that all keys were empty at first.'] : [];
+  return { result: 'broken', title, more: detail, focus, order: describeCycle(violation), notes };
 }
 
 /** Lists the transactions of a dependency cycle: each must precede the next, and the last must precede the first. */
@@ -126,13 +103,7 @@ function describeCycle({ transactions, cycle }: TransactionViolation): Finding['
   return { title: 'Each must come before the next', steps, leftOut: 0 };
 }
 
-function findingWithoutViolation(
-  result: Verdict['result'],
-  reason: string | null,
-  events: readonly HistoryEvent[],
-): Finding {
-  if (result === 'unknown')
-    return unknownFinding('The checker cannot decide this history.', `${capitalize(reason ?? 'it gave up')}.`, []);
+function describeValidHistory(events: readonly HistoryEvent[]): Finding {
   const invocationCount = events.reduce((count, { type }) => count + (type === 'invoke' ? 1 : 0), 0);
   const title = 'One order explains every answer.';
   const detail = `All ${pluralize(invocationCount, 'operation')} could have happened one after the other, so the clients saw nothing wrong.`;

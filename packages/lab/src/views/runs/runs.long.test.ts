@@ -443,13 +443,13 @@ describe('the open file', () => {
     expect(hits.every((text) => text.includes('refused'))).toBe(true);
   });
 
-  test('stays open if the next file cannot be read', async () => {
+  test('is closed if the next file cannot be read', async () => {
     const viewer = createViewer();
     viewer.open(exampleRequest('orders.shiviz'));
     await waitUntilRead(viewer);
     viewer.open({ name: 'x', source: new Uint8Array(), bug: null, ownScenario: null });
     await waitUntilRead(viewer);
     expect(viewer.errorMessage.value).toBe('This file is empty.');
-    expect(viewer.openedFile.value?.name).toBe('orders.shiviz');
+    expect(viewer.openedFile.value).toBeNull();
   });
 });

@@ -8,7 +8,6 @@ import { useEffect, useRef } from 'preact/hooks';
 import { ActionButton } from '../../page/action-button.tsx';
 import type { View, ViewProps } from '../../page/views.ts';
 import { formatAddress } from '../../run/address.ts';
-import { ownScenario } from '../../run/own-scenario.ts';
 import type { RunStore } from '../../run/store.ts';
 import type { FileViewer } from './files.ts';
 import { createReplayRequest, currentPlan, fileViewer as viewer } from './open-files.ts';
@@ -31,12 +30,13 @@ function TextPanel({ run }: ViewProps): JSX.Element {
   useEffect(() => {
     // Pause the page's run, because this view does not show its playback.
     run.pause();
-    void openInitialFile(run).catch((error: Error) => (viewer.errorMessage.value = error.message));
+    void openInitialFile(run).catch((error: Error) => viewer.fail(error.message));
   }, []);
   return <FilePanel viewer={viewer} onShowInCluster={() => void showInCluster()} />;
 }
 
-function DiagramPanel(): JSX.Element {
+function DiagramPanel(): JSX.Element | null {
+  if (viewer.errorMessage.value !== '') return null;
   return (
     <>
       <Controls viewer={viewer} />
@@ -68,7 +68,8 @@ async function openInitialFile(run: RunStore): Promise<void> {
   const setup = run.setup.peek();
   const isWorthOpening = setup.faultSource !== 'none' || run.recording?.endReason?.violation != null;
   if (!isWorthOpening || JSON.stringify(run.plan) === lastOpenedKey) {
-    if (viewer.openedFile.peek() === null && viewer.progress.peek() === null) await openExample(viewer, 'stale-read');
+    const isIdle = viewer.progress.peek() === null && viewer.errorMessage.peek() === '';
+    if (viewer.openedFile.peek() === null && isIdle) await openExample(viewer, 'stale-read');
     return;
   }
   lastOpenedKey = JSON.stringify(run.plan);
@@ -81,12 +82,7 @@ const SERVED_FILE = /^(file-[\w-]+)\/(.+)$/;
 async function openServedFile(path: string, name: string): Promise<void> {
   const response = await fetch(`./${path}`);
   if (!response.ok) throw new Error(`${name} is no longer served. Run "polder lab" with this file again.`);
-  viewer.open({
-    name,
-    source: new Uint8Array(await response.arrayBuffer()),
-    bug: null,
-    ownScenario: ownScenario.peek(),
-  });
+  await viewer.openFile(new File([await response.blob()], name));
 }
 
 /** Opens the run in the Cluster view, at the selected time. */
@@ -151,7 +147,7 @@ function FilePanel({ viewer, onShowInCluster }: FilePanelProps): JSX.Element {
           .
         </p>
       </div>
-      <SelectedEvent viewer={viewer} />
+      {viewer.errorMessage.value === '' && <SelectedEvent viewer={viewer} />}
     </div>
   );
 }

@@ -32,7 +32,7 @@ export function FindingView({
   readonly finding: Finding;
   readonly viewer: FileViewer;
 }): JSX.Element {
-  const { result, title, more, order, notes } = finding;
+  const { result, title, more, focus, order, notes } = finding;
   return (
     <>
       <h1 class={title.length > 90 ? 'long' : ''}>
@@ -58,10 +58,10 @@ export function FindingView({
           </h2>
           <ol>
             {order.steps.map(({ id, text, after }, i) => (
-              <li key={id}>
+              <li key={`${id} ${text}`}>
                 <button
                   type="button"
-                  class={result === 'broken' && i === order.steps.length - 1 ? 'breaks' : ''}
+                  class={result === 'broken' && focus !== null && i === order.steps.length - 1 ? 'breaks' : ''}
                   onClick={() => viewer.goTo(id)}
                 >
                   <span>{text}</span>
@@ -72,7 +72,7 @@ export function FindingView({
           </ol>
         </section>
       )}
-      {notes.slice(0, 4).map((note) => (
+      {notes.map((note) => (
         <p key={note} class="note">
           {note}
         </p>
@@ -93,9 +93,9 @@ export function Controls({ viewer }: { readonly viewer: FileViewer }): JSX.Eleme
     <div class="controls">
       {views.length > 1 && (
         <div class="views" role="group" aria-label="Shown part">
-          {views.slice(0, 8).map(({ name }, i) => (
+          {views.map(({ name }, i) => (
             <button
-              key={name}
+              key={`${i} ${name}`}
               type="button"
               aria-pressed={i === viewer.viewIndex.value}
               onClick={() => viewer.showView(i)}
