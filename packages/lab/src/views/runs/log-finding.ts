@@ -47,10 +47,10 @@ export function describeLogs(name: string, traces: readonly Trace[]): OpenedFile
   const finding: Finding = {
     result: problems.length === 0 ? 'read' : 'broken',
     title: problems.length === 0 ? title : `A clock is wrong in ${problems.length} of ${traces.length} runs.`,
-    more: [...(hasOneRun ? summaries : []), hint].join(' '),
+    more: problems[0] ?? [...(hasOneRun ? summaries : []), hint].join(' '),
     focus: null,
     order: steps.length === 0 ? null : { title: 'Races, such as', steps, leftOut: 0 },
-    notes: [...problems, ...(hasOneRun ? [] : summaries), ...notes],
+    notes: [...problems.slice(1), ...(hasOneRun ? [] : summaries), ...notes],
   };
   return { name, views, finding, told: null };
 }
