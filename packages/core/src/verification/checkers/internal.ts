@@ -12,7 +12,7 @@ export { EVENT_ORDERS } from './file-check/event-order.ts';
 export type { InitialValueFlags } from './file-check/initial-values.ts';
 export { readEventLogs } from './formats/event-logs.ts';
 export { detectHistoryFormat, FORMATS, type HistoryFormat } from './formats/read-history.ts';
-export { findAlternativeModels, MODELS, normalizeFunctionNames } from './models/infer.ts';
+export { normalizeFunctionNames } from './models/infer.ts';
 export { inferInitialValues } from './models/initial-value.ts';
 export { isKvHistory, type KvVerdict } from './revisions/check-kv.ts';
 export { type MemberReport, type ReportedChange, RevisionChecker } from './revisions/reported-revisions.ts';
