@@ -1,7 +1,7 @@
 /** Builds the page into `dist/`, as static files that work under any base path. */
 import { rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { defineConfig, type Plugin } from 'vite';
+import { build, defineConfig, type Plugin, type Rolldown } from 'vite';
 import { renderManual } from './manual-pages.ts';
 import { githubPagesUrl, renderPages } from './src/site/pages.ts';
 
@@ -69,12 +69,15 @@ function staticPagesPlugin(): Plugin {
   return {
     name: 'plain-pages',
     enforce: 'post',
-    generateBundle(_, bundle) {
+    async generateBundle(_, bundle) {
       const [lab, lesson] = [bundle['index.html'], bundle['lessons/index.html']];
       if (lab?.type !== 'asset' || lesson?.type !== 'asset') throw new Error('The bundle lacks an HTML template.');
       const templates = { lab: String(lab.source), lesson: String(lesson.source) };
       const publicUrl = githubPagesUrl(process.env['GITHUB_REPOSITORY']);
-      const manual = publicUrl === null ? renderManual(templates.lesson, `${folder}../../docs`) : [];
+      const manual =
+        publicUrl === null
+          ? [...renderManual(templates.lesson, `${folder}../../docs`), ...(await bundleManualSearch())]
+          : [];
       for (const [fileName, source] of [...renderPages(templates, publicUrl), ...manual]) {
         const existingAsset = bundle[fileName];
         if (existingAsset?.type === 'asset') existingAsset.source = source;
@@ -82,4 +85,26 @@ function staticPagesPlugin(): Plugin {
       }
     },
   };
+}
+
+/** Bundles the manual's search by itself, so that it shares no chunk with the lab. Returns the files by path. */
+async function bundleManualSearch(): Promise<[string, string | Uint8Array][]> {
+  const { output } = (await build({
+    configFile: false,
+    root: folder,
+    base: './',
+    logLevel: 'warn',
+    build: {
+      target: 'es2023',
+      write: false,
+      modulePreload: false,
+      license: { fileName: 'docs/LICENSES.txt' },
+      rolldownOptions: {
+        checks: rolldownOptions.checks,
+        input: fileURLToPath(new URL('./src/site/manual-search.ts', import.meta.url)),
+        output: { entryFileNames: 'docs/search.js' },
+      },
+    },
+  })) as Rolldown.RolldownOutput;
+  return output.map((file) => [file.fileName, file.type === 'chunk' ? file.code : file.source]);
 }

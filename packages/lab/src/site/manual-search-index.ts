@@ -1,0 +1,60 @@
+/** Searches the manual's sections. This module and its library are loaded only when somebody searches. */
+import MiniSearch from 'minisearch';
+
+/** A heading of the manual, and the plain text up to the next heading. */
+export interface Section {
+  /** The heading's relative URL. */
+  readonly id: string;
+  readonly pageTitle: string;
+  /** Empty for the top of a page. */
+  readonly heading: string;
+  readonly text: string;
+  /** Whether the page is a README, a SPEC or an example that the manual links to. */
+  readonly isAppendix: boolean;
+}
+
+export interface SearchHit extends Section {
+  /** The part of the text around the first match. */
+  readonly excerpt: string;
+}
+
+export type Search = (query: string) => { readonly count: number; readonly hits: readonly SearchHit[] };
+
+const MAX_HITS = 20;
+const EXCERPT_LENGTH = 160;
+const EXCERPT_LEAD = 40;
+const MIN_FUZZY_LENGTH = 5;
+
+export async function createSearch(sections: readonly Section[]): Promise<Search> {
+  const sectionsById = new Map(sections.map((section) => [section.id, section]));
+  const index = new MiniSearch<Section>({
+    fields: ['pageTitle', 'heading', 'text'],
+    // The default keeps symbols such as = and < within words, which hides names in code.
+    tokenize: (text) => text.split(/[^\p{L}\p{N}]+/u),
+    searchOptions: {
+      combineWith: 'AND',
+      prefix: true,
+      fuzzy: (term) => term.length >= MIN_FUZZY_LENGTH && 0.2,
+      boost: { heading: 4, pageTitle: 2 },
+      boostDocument: (id: string) => (sectionsById.get(id)?.isAppendix === true ? 0.4 : 1),
+    },
+  });
+  // Indexing in chunks lets the user type meanwhile.
+  await index.addAllAsync(sections, { chunkSize: 100 });
+  return (query) => {
+    const results = index.search(query);
+    const hits = results.slice(0, MAX_HITS).map(({ id, terms }) => {
+      const section = sectionsById.get(id) as Section;
+      return { ...section, excerpt: cutExcerpt(section.text, terms) };
+    });
+    return { count: results.length, hits };
+  };
+}
+
+/** `terms` have only letters and digits, so they are safe in a pattern. */
+function cutExcerpt(text: string, terms: readonly string[]): string {
+  const match = text.search(new RegExp(`(?<![\\p{L}\\p{N}])(?:${terms.join('|')})`, 'iu'));
+  const start = match <= EXCERPT_LEAD ? 0 : Math.min(match, text.indexOf(' ', match - EXCERPT_LEAD) + 1 || match);
+  const end = start + EXCERPT_LENGTH;
+  return `${start > 0 ? '…' : ''}${text.slice(start, end)}${end < text.length ? '…' : ''}`;
+}
