@@ -3,7 +3,7 @@ import { put } from '../store/operations.ts';
 import { startVirtualStore } from '../testing/virtual-store.ts';
 
 /** Changes one key every millisecond, 100 times, and returns the maps that a follower gets. */
-async function followChanges(keyCount) {
+async function followChanges(keyCount: number) {
   const { store, clock } = startVirtualStore();
   for (let at = 0; at < keyCount; at += 100)
     await store.txn(
@@ -16,9 +16,9 @@ async function followChanges(keyCount) {
   const maps = [];
   for await (const map of store.follow({ prefix: 'flags/' })) {
     if (maps.push(map) === 1) void change();
-    if (map.get('flags/0').text === '100') break;
+    if (map.get('flags/0')?.text === '100') break;
   }
-  return maps.map((map) => Number(map.get('flags/0').text));
+  return maps.map((map) => Number(map.get('flags/0')?.text));
 }
 
 test('an idle consumer of a small prefix gets each change, and no map changes later', async () => {

@@ -37,7 +37,7 @@ test('a retry that is aborted in the line writes nothing, and holds up nobody', 
   const calls = Array.from({ length: 40 }, (_, index) => increment(0, index % 2 ? { signal: controller.signal } : {}));
   void clock.sleep(60).then(() => controller.abort());
   const results = await Promise.allSettled(calls);
-  const dropped = results.filter(({ reason }) => reason?.outcome === 'notApplied').length;
+  const dropped = results.filter((result) => 'reason' in result && result.reason.outcome === 'notApplied').length;
   expect(results.filter(({ status }, index) => index % 2 === 0 && status === 'rejected')).toEqual([]);
   expect(dropped).toBeGreaterThan(10);
   expect(await counter.read()).toBeLessThanOrEqual(40 - dropped);

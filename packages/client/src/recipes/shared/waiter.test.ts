@@ -53,7 +53,7 @@ test('a place of a semaphore is refilled while the nearest predecessors keep the
 test('a semaphore with many places fills them all, and no more', async () => {
   const { store, clock } = startVirtualStore();
   let holderCount = 0;
-  const hold = async (_, index) => {
+  const hold = async (_: unknown, index: number) => {
     await using _lock = await store.lock('export', { holders: 12 });
     const count = ++holderCount;
     await clock.sleep(20 + ((7 * index) % 31));

@@ -2,10 +2,12 @@ import { expect, it } from 'vitest';
 import { utf8 } from '../../base/bytes.ts';
 import { createSeededRandom } from '../../verification/simulation/world/disk.test-support.ts';
 import { isWithin, successor } from '../bounds.ts';
+import type { Version } from '../version.ts';
 import { RecentChanges } from './recent-changes.ts';
 
-const createVersion = (key, modRevision) => ({ key: utf8(key), modRevision, value: utf8('') });
-const singleKey = (key) => ({ from: utf8(key), to: successor(utf8(key)) });
+const createVersion = (key: string, modRevision: number) =>
+  ({ key: utf8(key), modRevision, value: utf8('') }) as Version;
+const singleKey = (key: string) => ({ from: utf8(key), to: successor(utf8(key)) });
 
 it.each([1, 2, 3])('a range gets the changes that a full scan finds, in order, across evictions (seed %i)', (seed) => {
   const below = createSeededRandom(seed, 1);
@@ -16,7 +18,7 @@ it.each([1, 2, 3])('a range gets the changes that a full scan finds, in order, a
     for (let count = 0; count < 4; count++) {
       const keys = below(2) ? singleKey(drawKey()) : { from: utf8(drawKey()), to: below(9) ? utf8(drawKey()) : null };
       const from = recent.first + below(revision + 1 - recent.first);
-      const [found, expected] = [recent.sinceWithin(from, keys), recent.since(from)].map((versions) =>
+      const [found = [], expected = []] = [recent.sinceWithin(from, keys), recent.since(from)].map((versions) =>
         [...versions].filter(({ key }) => isWithin(keys, key)),
       );
       expect(found.length === expected.length && found.every((version, i) => version === expected[i])).toBe(true);
