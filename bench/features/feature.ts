@@ -23,11 +23,11 @@ export interface Trial {
   /** Closes what it is given after the trial. */
   readonly resources: AsyncDisposableStack;
   /** Returns a seeded random integer from 0 up to `limit`. */
-  below(limit: number): number;
+  readonly below: (limit: number) => number;
   /** Loads an entry point of the checkout under test. */
-  load<Name extends keyof Modules>(name: Name): Modules[Name];
+  readonly load: <Name extends keyof Modules>(name: Name) => Modules[Name];
   /** Runs the checkout's command, and rejects unless it exits with 0. */
-  polder(...args: string[]): Promise<void>;
+  readonly polder: (...args: string[]) => Promise<void>;
 }
 
 export interface Feature {
@@ -38,7 +38,7 @@ export interface Feature {
   /** The number of units, if it is not the size. */
   readonly units?: number;
   /** Prepares a trial, and returns the work to time. */
-  prepare(trial: Trial): Work | Promise<Work>;
+  readonly prepare: (trial: Trial) => Work | Promise<Work>;
 }
 
 export type Work = () => Promise<unknown>;

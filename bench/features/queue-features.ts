@@ -25,10 +25,10 @@ async function work(
   handle?: (job: Job<string>) => Promise<unknown>,
 ): Promise<void> {
   const stop = new AbortController();
-  let failure: unknown;
+  let failure: Error | undefined;
   let ended = 0;
   const handleAndCount = async (job: Job<string>): Promise<void> => {
-    await handle?.(job).catch((error: unknown) => (failure = error));
+    await handle?.(job).catch((cause: unknown) => (failure = new Error('A job failed.', { cause })));
     if (++ended === count) stop.abort();
   };
   await queue.work(handleAndCount, { concurrency: 16, signal: stop.signal });

@@ -1,5 +1,4 @@
 /** The store, the registers and the recipes, through a client. */
-import { promisify } from 'node:util';
 import type { SessionData } from 'express-session';
 import {
   drawText,
@@ -177,12 +176,11 @@ export const STORE_FEATURES: Features = {
     unit: 'session',
     prepare(trial) {
       const sessions = new (trial.load('@polder/client/express-session').RegisterStore)(trial.store.registers);
-      const [get, set] = [promisify(sessions.get.bind(sessions)), promisify(sessions.set.bind(sessions))];
       return () =>
         inParallel(trial.size, 16, async (index) => {
           const id = `${trial.name}-${index}`;
-          await set(id, { cookie: { originalMaxAge: 1_800_000 }, user: drawText(trial) } as SessionData);
-          await set(id, Object.assign((await get(id)) as SessionData, { cart: [trial.below(100)] }));
+          await sessions.set(id, { cookie: { originalMaxAge: 1_800_000 }, user: drawText(trial) } as SessionData);
+          await sessions.set(id, Object.assign((await sessions.get(id)) as SessionData, { cart: [trial.below(100)] }));
         });
     },
   },

@@ -166,6 +166,11 @@ interface HeaderProps {
 const OWN_SCENARIO_NOTICE =
   'Only your computer has this scenario, so others cannot open a link. Save the run as an HTML page, and send that.';
 
+function runLabel(faultSource: string, seed: number): string {
+  if (faultSource.startsWith('trace-')) return 'trace';
+  return faultSource === 'hunt' ? `seed ${seed}, random faults` : `seed ${seed}`;
+}
+
 function Header({ run, view }: HeaderProps): JSX.Element {
   const SetupDialog = useSignal<SetupDialogView | null>(null);
   const isCopied = useSignal(false);
@@ -175,11 +180,6 @@ function Header({ run, view }: HeaderProps): JSX.Element {
     readonly loaded: View;
   } | null>(null);
   const { members, seed, faultSource, bug } = run.setup.value;
-  const runLabel = faultSource.startsWith('trace-')
-    ? 'trace'
-    : faultSource === 'hunt'
-      ? `seed ${seed}, random faults`
-      : `seed ${seed}`;
   const openSaveDialog = async (reason: string): Promise<void> => {
     setSaveDialog({ Dialog: (await import('../save/save-dialog.tsx')).SaveDialog, reason, loaded: await view.load() });
   };
@@ -205,7 +205,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
             <span>
               {setupTitle(run.setup.value)}
               <span class="detail">
-                , {run.recording?.memberCount ?? members} replicas, {runLabel}
+                , {run.recording?.memberCount ?? members} replicas, {runLabel(faultSource, seed)}
               </span>
               {bug !== undefined && ', with a bug'}
             </span>

@@ -40,7 +40,10 @@ export function formatFailingRun({ bug, isSecret, seed, receivers, guess }: Fail
 
 /** Returns a stand-in for the bug's ID, which would give the answer away in the address. */
 function disguise({ id }: ZooBug, seed: number): string {
-  return [...id].reduce((hash, letter) => Math.imul(hash ^ letter.charCodeAt(0), 0x1000193) >>> 0, seed).toString(36);
+  return id
+    .split('')
+    .reduce((hash, letter) => Math.imul(hash ^ letter.charCodeAt(0), 0x1000193) >>> 0, seed)
+    .toString(36);
 }
 
 /** Parses a failing run from the view state. Returns null if there is none. */

@@ -44,6 +44,7 @@ export function trackShapes(track: Track, { atMs: nowMs, untilMs }: Timeline, { 
   const shownUntilMs = Math.min(nowMs, track.verdict?.atMs ?? nowMs);
   const left = Math.max(...[...track.bands, ...track.rowGroups].map(({ name }) => name.length)) * CHAR_WIDTH + 12;
   const timeToX = (ms: number): number => left + (ms / untilMs) * (width - left - 4);
+  const nowX = timeToX(shownUntilMs);
   const names: Label[] = [];
   const bandHeight = Math.min(28, (height - AXIS_HEIGHT) / Math.max(6, track.bands.length + 1.5));
   let top = 0;
@@ -63,7 +64,7 @@ export function trackShapes(track: Track, { atMs: nowMs, untilMs }: Timeline, { 
   });
   // A violation ends the run as soon as the new leader is elected. That leader's span is too short for a label, so put
   // the label beside it.
-  const newLeaderSpan = spans.findLast((span) => span.state === 'leads' && span.x === timeToX(shownUntilMs));
+  const newLeaderSpan = spans.findLast((span) => span.state === 'leads' && span.x === nowX);
   if (newLeaderSpan !== undefined)
     names.push({
       x: newLeaderSpan.x + 8,
@@ -92,24 +93,14 @@ export function trackShapes(track: Track, { atMs: nowMs, untilMs }: Timeline, { 
     };
   });
   // The run ends when the loss is detected, so the space to the right of the current time is free for the label.
-  const lossX = timeToX(shownUntilMs) + 8;
+  const lossX = nowX + 8;
   const lossText = ['← saved, then lost', '← lost'].find((text) => lossX + text.length * CHAR_WIDTH <= width) ?? 'lost';
   const lossLabel = lostWriteRings[0] === undefined ? null : { x: lossX, y: lostWriteRings[0].cy + 4, text: lossText };
   const tickIntervalMs = untilMs <= 5_000 ? 1_000 : width < 600 ? 4_000 : 2_000;
   const ticks = Array.from({ length: Math.ceil(untilMs / tickIntervalMs) }, (_, i) => {
     return { x: timeToX(i * tickIntervalMs), y: bottom + 13, text: `${(i * tickIntervalMs) / 1_000} s` };
   });
-  return {
-    names,
-    spans,
-    backgrounds,
-    calls,
-    lostWriteRings,
-    lossLabel,
-    ticks,
-    nowX: timeToX(shownUntilMs),
-    bottom,
-  };
+  return { names, spans, backgrounds, calls, lostWriteRings, lossLabel, ticks, nowX, bottom };
 }
 
 /** Divides the space between `startY` and the time axis among the rows of calls. */
