@@ -110,3 +110,64 @@ test.each([
   await change();
   expect((await queue.status()).waiting).toBe(remainingCount);
 });
+
+/** Dead-letters one job with the id `doc` for each value. */
+async function failJobs(...values: readonly string[]): Promise<void> {
+  const stop = new AbortController();
+  const worker = queue.work(() => Promise.reject(new Error('no')), { attempts: 1, signal: stop.signal });
+  for (const value of values) await replace(value).then(() => clock.sleep(SECOND));
+  stop.abort();
+  await worker;
+}
+
+const listValues = (jobs: readonly { readonly value: string }[]): string[] => jobs.map(({ value }) => value);
+
+test('cancel with a listed job spares the other waiting jobs with its id', async () => {
+  await queue.add('v1', { id: 'doc' });
+  // Simulate the expiry of the dedup key.
+  await embeddedStore(server.connect(), { clock }).delete('queues/a/ids/doc');
+  await queue.add('v2', { id: 'doc' });
+  const [job = expect.fail('No job waits.')] = await queue.waiting();
+  expect([await queue.cancel(job), await queue.cancel(job)]).toEqual([true, false]);
+  expect(listValues(await queue.waiting())).toEqual(['v2']);
+});
+
+test('a handle follows its job from waiting to running, and cancels no other running job', async () => {
+  await replace('v1');
+  const { handle } = (await queue.get('doc')) ?? expect.fail('No job waits.');
+  void queue.work(({ signal }) => clock.sleep(60 * SECOND, signal), { concurrency: 2 });
+  await clock.sleep(SECOND);
+  await replace('v2').then(() => clock.sleep(SECOND));
+  expect(await queue.running()).toContainEqual(expect.objectContaining({ value: 'v1', handle }));
+  expect([await queue.cancel({ handle }), await queue.cancel({ handle }, { running: true })]).toEqual([false, true]);
+  expect(listValues(await queue.running())).toEqual(['v2']);
+});
+
+test.each([
+  ['retry', ['v2']],
+  ['discard', []],
+] as const)('%s with a listed job spares the other failed jobs with its id', async (action, waitingValues) => {
+  await failJobs('v1', 'v2', 'v3');
+  const [, job = expect.fail('No job has failed.')] = await queue.failed();
+  expect([await queue[action](job), await queue[action](job)]).toEqual([true, false]);
+  expect(listValues(await queue.failed())).toEqual(['v1', 'v3']);
+  expect(listValues(await queue.waiting())).toEqual(waitingValues);
+});
+
+test('a stale handle does not match a later job with the same id', async () => {
+  await failJobs('v1');
+  const failed = (await queue.get('doc')) ?? expect.fail('No job has failed.');
+  await queue.discard(failed);
+  await failJobs('v2');
+  await replace('v3');
+  const waiting = (await queue.get('doc')) ?? expect.fail('No job waits.');
+  await replace('v4');
+  for (const job of [failed, waiting])
+    expect([await queue.retry(job), await queue.discard(job), await queue.cancel(job)]).toEqual([false, false, false]);
+  expect(listValues([...(await queue.failed()), ...(await queue.waiting())])).toEqual(['v2', 'v4']);
+});
+
+test.each([{ id: 'doc' }, { handle: 'doc' }, { handle: 1 }, null])('%j is rejected as a job', async (job) => {
+  for (const action of ['cancel', 'retry', 'discard'] as const)
+    await expect(queue[action](job as never)).rejects.toMatchObject({ code: 'Misused' });
+});

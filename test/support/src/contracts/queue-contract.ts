@@ -86,7 +86,15 @@ export function queueContract(start: StartFixture): void {
     expect(attempts).toEqual([1, 2]);
     expect(tokens[1]).toBeGreaterThan(tokens[0] ?? 0);
     expect(await queue.failed()).toEqual([
-      { id: 'bad', value: 'x', error: 'no. 2', details: expect.any(String), attempts: 2, failedMs: expect.any(Number) },
+      {
+        id: 'bad',
+        handle: expect.any(String),
+        value: 'x',
+        error: 'no. 2',
+        details: expect.any(String),
+        attempts: 2,
+        failedMs: expect.any(Number),
+      },
     ]);
     expect([await queue.retry('bad'), await queue.retry('bad')]).toEqual([true, false]);
     expect(
@@ -387,7 +395,9 @@ export function queueContract(start: StartFixture): void {
     const isOneJobLeft = async () => (await queue.running()).length === 1 && (await queue.status()).waiting === 0;
     const worker = runWorkerUntil(context, store, handler, () => hasNoJob(store), { concurrency: 2 });
     await context.waitUntil(isOneJobLeft);
-    expect(await queue.running()).toEqual([{ id: 'long', value: 'x', attempt: 1, startedMs: expect.any(Number) }]);
+    expect(await queue.running()).toEqual([
+      { id: 'long', handle: expect.any(String), value: 'x', attempt: 1, startedMs: expect.any(Number) },
+    ]);
     expect(await queue.cancel('long')).toBe(false);
     finishGate.resolve();
     await worker;

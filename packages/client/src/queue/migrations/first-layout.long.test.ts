@@ -60,7 +60,9 @@ test('each job of the first layout runs once, and not before it is due (Q7)', as
   await clock.sleep(DAY);
   expect(findStart('tomorrow')?.atMs).toBeGreaterThanOrEqual(DAY);
   expect(findStart('tomorrow')?.atMs).toBeLessThan(DAY + 120 * SECOND);
-  expect(await store.queue('mail').failed()).toEqual([{ id: 'given up', value: 'given up', error: 'no such address' }]);
+  expect(await store.queue('mail').failed()).toEqual([
+    { id: 'given up', handle: expect.any(String), value: 'given up', error: 'no such address' },
+  ]);
   expect(await store.queue('mail').retry('given up')).toBe(true);
   await clock.sleep(SECOND);
   expect(findStart('given up')?.attempt).toBe(1);

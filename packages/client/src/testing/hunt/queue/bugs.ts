@@ -180,7 +180,9 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     source: SPEC,
     injection: replaceQueueMethods((queue) => ({
       cancel: async (id, options) =>
-        queue.cancel(id, { running: options?.running === true || (await queue.get(id))?.state === 'delayed' }),
+        queue.cancel(id, {
+          running: options?.running === true || (await queue.get(id as string))?.state === 'delayed',
+        }),
     })),
   },
   {
