@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { inProcess, type Store } from '@polder/client';
+import { ClientError, inProcess, type Store } from '@polder/client';
 import { queuePage } from '@polder/client/queue-page';
 import { type Member, startMember } from '@polder/server';
 import axe from 'axe-core';
@@ -45,7 +45,7 @@ describe.skipIf(executablePath === null)('the queue page in a browser', () => {
     await member.close();
   });
 
-  test('cancels a job after confirmation, and refreshes the counts but not the list', async () => {
+  test('cancels a job after confirmation, and holds the list only while it is in use', async () => {
     const queue = store.queue('mail');
     await queue.addAll([{ value: 1 }, { value: 2 }]);
     await page.goto(url);
@@ -54,12 +54,89 @@ describe.skipIf(executablePath === null)('the queue page in a browser', () => {
     await page.getByRole('button', { name: 'Cancel this job' }).click();
     await page.getByText('The job is cancelled.').waitFor();
     expect(await queue.waiting()).toMatchObject([{ value: 2 }]);
+    await page.getByRole('listitem').hover();
     await queue.add(3);
     await page.getByRole('link', { name: '2 Waiting' }).waitFor();
     expect(await page.getByRole('listitem').count()).toBe(1);
+    await page.getByText('The jobs have changed.').waitFor();
+    await page.mouse.move(0, 0);
+    await page.getByRole('listitem').nth(1).waitFor();
     isAllowed = false;
     await page.getByText('These figures are out of date. You may not see this page.').waitFor();
     isAllowed = true;
+    await page.getByText('These figures are out of date.').waitFor({ state: 'hidden' });
+  });
+
+  test("a row's button spares the other jobs with its id", async () => {
+    const queue = store.queue('twins');
+    for (const value of [1, 2, 3]) await store.put(`queues/twins/failed/doc#${value}`, JSON.stringify({ value }));
+    const firstRow = page.getByRole('listitem').first();
+    await page.goto(`${url}?queue=twins&list=failed`);
+    await firstRow.getByText('Discard …').click();
+    await firstRow.getByRole('button', { name: 'Discard this job' }).click();
+    await page.getByText('The job is discarded.').waitFor();
+    await firstRow.getByRole('button', { name: 'Retry' }).click();
+    await page.getByText('The job was requeued').waitFor();
+    expect(await queue.failed()).toMatchObject([{ value: 3 }]);
+    await queue.retry('doc');
+    await page.goto(`${url}?queue=twins`);
+    await firstRow.getByText('Cancel …').click();
+    await firstRow.getByRole('button', { name: 'Cancel this job' }).click();
+    await page.getByText('The job is cancelled.').waitFor();
+    expect(await queue.waiting()).toMatchObject([{ value: 3 }]);
+  });
+
+  test('an empty list shows the jobs that fail later, with their bulk buttons', async () => {
+    await page.goto(`${url}?queue=later&list=failed`);
+    await page.getByText('No job has failed').waitFor();
+    await store.put('queues/later/failed/late', '{"value":1,"error":"no"}');
+    await page.getByRole('heading', { name: 'late', exact: true }).waitFor();
+    await page.getByText('Retry all …').waitFor();
+    expect(await page.getByText('No job has failed').count()).toBe(0);
+  });
+
+  test("leaves its error page when the store is back, and keeps an action's warning", async () => {
+    let isDown = true;
+    const fail = () => Promise.reject(new ClientError('Timeout', 'unknown', 'No member answered.'));
+    const txn: Store['txn'] = (...input) => (isDown ? fail() : store.txn(...input));
+    await page.goto(`${await serve(queuePage({ ...store, txn, put: fail }, { allow: () => true }))}?queue=outage`);
+    await page.getByText('No member answered.').waitFor();
+    isDown = false;
+    await page.getByRole('button', { name: 'Pause' }).click();
+    await page.getByRole('alert').waitFor();
+    await page.getByText('No jobs are waiting.').waitFor();
+    expect(await page.getByRole('alert').textContent()).toContain('The change may have been applied');
+  });
+
+  test('says that it is out of date while its server hangs', async () => {
+    const handler = queuePage(store, { allow: () => true });
+    let gate: Promise<unknown> = Promise.resolve();
+    await page.goto(await serve((request, response) => void gate.then(() => handler(request, response))));
+    const release = new AbortController();
+    gate = once(release.signal, 'abort');
+    await page.getByText('The server has not answered yet.').waitFor();
+    release.abort();
+    await page.getByText('out of date').first().waitFor({ state: 'hidden' });
+  });
+
+  test('has a next page of waiting jobs, and cancels those of all pages', async () => {
+    await store.queue('many').addAll(Array.from({ length: 69 }, (_, value) => ({ value })));
+    await page.goto(`${url}?queue=many`);
+    await page.getByRole('link', { name: 'Next page' }).click();
+    await page.getByRole('link', { name: 'First page' }).waitFor();
+    expect(await page.getByRole('listitem').count()).toBe(19);
+    await page.getByText('Cancel all …').click();
+    await page.getByRole('button', { name: 'Cancel all waiting jobs' }).click();
+    await page.getByText('Cancelled 69 waiting jobs.').waitFor();
+  });
+
+  test.each(['a\nb', '\r\nc\r\nd'])('finds the job %j in a queue whose name has a line break', async (id) => {
+    await store.queue('two\nlines').add('found', { id });
+    await page.goto(`${url}?queue=two%0Alines&list=running`);
+    await page.getByLabel('Job id').fill(id);
+    await page.keyboard.press('Enter');
+    await page.getByRole('listitem').waitFor();
+    expect(await page.getByLabel('Job id').inputValue()).toBe(id.replaceAll('\r', ''));
   });
 
   test('works in Fastify: finding a job, and retrying, expiring and discarding failed jobs', async () => {

@@ -1,4 +1,4 @@
-/** The page layout: HTML escaping, the stylesheet, the script that refreshes the counts, and the security headers. */
+/** The page layout: HTML escaping, the stylesheet, the script that refreshes the page, and the security headers. */
 import { createHash } from 'node:crypto';
 
 /** Escaped markup. Only `html` creates it, so strings from jobs cannot inject markup. */
@@ -44,7 +44,7 @@ h1 { font-size: 29px; line-height: 1.27; font-weight: 500; }
 code, pre { font: 13px/1.55 ui-monospace, SFMono-Regular, Menlo, Consolas, monospace; }
 pre { margin-top: 8px; padding: 12px 14px; border-radius: 8px; background: var(--soft); white-space: pre-wrap; }
 form { display: contents; }
-button, input, .sure > summary { min-height: 36px; padding: 6px 14px; border: 1px solid var(--line-2); border-radius: 8px;
+button, textarea, .sure > summary { min-height: 36px; padding: 6px 14px; border: 1px solid var(--line-2); border-radius: 8px;
   background: var(--sheet); color: inherit; font: inherit; white-space: nowrap; }
 button, summary { cursor: pointer; }
 button:hover, .sure > summary:hover { border-color: var(--ink-2); }
@@ -55,7 +55,8 @@ button:hover, .sure > summary:hover { border-color: var(--ink-2); }
 .ask { color: var(--ask); }
 .note { margin: 20px 0; padding: 10px 14px; border-radius: 8px; background: var(--soft); }
 .note.ask { background: var(--ask-soft); }
-#stale { position: fixed; inset: auto 16px 0; margin-inline: auto; width: fit-content; }
+#held button { margin-left: 8px; }
+#stale, #held { position: fixed; inset: auto 16px 0; margin-inline: auto; width: fit-content; }
 .row { display: flex; gap: 12px 24px; justify-content: space-between; align-items: flex-start; }
 .row > :first-child { flex: 1; min-width: 0; }
 .head { margin-top: 8px; }
@@ -74,7 +75,7 @@ td a { color: inherit; }
 .lists b { display: block; font-size: 21px; font-weight: 500; font-variant-numeric: tabular-nums; }
 ol { padding: 0; list-style: none; }
 li { padding: 16px 0; border-bottom: 1px solid var(--line); }
-li h2 { font-size: 15px; font-weight: 600; }
+li h2 { font-size: 15px; font-weight: 600; white-space: pre-wrap; }
 .line { overflow: hidden; white-space: nowrap; text-overflow: ellipsis; }
 .more { margin-top: 4px; }
 .more > summary { color: var(--ink-2); }
@@ -89,7 +90,7 @@ progress { width: 200px; margin-right: 12px; accent-color: var(--lead); vertical
 .end { margin-top: 20px; align-items: center; }
 .tools { display: flex; flex-wrap: wrap; gap: 12px 24px; justify-content: space-between; margin: 16px 0 4px; }
 .find { display: flex; gap: 8px; align-items: center; min-width: 0; white-space: nowrap; }
-.find input { min-width: 0; }
+.find textarea { width: 220px; min-width: 0; max-height: 120px; field-sizing: content; resize: none; white-space: pre-wrap; }
 @media (max-width: 760px) {
   main { padding: 24px 16px 64px; }
   h1 { font-size: 22px; }
@@ -108,47 +109,89 @@ progress { width: 200px; margin-right: 12px; accent-color: var(--lead); vertical
 `;
 
 /**
- * Refreshes the elements marked `data-live`, unless the user has expanded or selected something in them. The polling
- * interval grows with the response time, so an open page keeps the store busy at most a tenth of the time.
+ * Refreshes the elements marked `data-live`. One that the user is working in is held, so that no row moves under a
+ * click, and a notice says so. The polling interval grows with the response time, so an open page keeps a healthy store
+ * busy at most a tenth of the time.
  */
 const SCRIPT = `
 const here = new URL(location.href);
-if (here.searchParams.has('outcome')) {
-  here.searchParams.delete('outcome');
-  here.searchParams.delete('count');
-  history.replaceState(null, '', here);
-}
-here.searchParams.set('again', '');
-const parts = [...document.querySelectorAll('[data-live]')];
+for (const name of ['outcome', 'count', 'do', 'handle', 'begun', 'age']) here.searchParams.delete(name);
+if (here.href !== location.href) history.replaceState(null, '', here);
+const [view, stale, held] = ['view', 'stale', 'held'].map((id) => document.getElementById(id));
+const parts = (root) => [...root.querySelectorAll('[data-live]')];
 const controls = (part) => [...part.querySelectorAll('a, button, summary')];
+const content = (part) => part.innerHTML.replace(/<time .*?<.time>| open=""/g, '');
+const isInUse = (part) =>
+  part.querySelector('[open], li:has(button):hover, li:has(button) :focus-visible') ||
+  (!getSelection().isCollapsed && getSelection().containsNode(part, true));
+let latest = null;
+function show(isForced) {
+  held.hidden = true;
+  if (parts(view).some(({ id }) => !latest.getElementById(id))) {
+    const actionError = view.querySelectorAll('#action-error');
+    view.replaceChildren(...actionError, ...latest.getElementById('view').cloneNode(true).childNodes);
+    document.title = latest.title;
+  }
+  for (const part of parts(view)) {
+    const fresh = latest.getElementById(part.id).cloneNode(true);
+    if (content(part) === content(fresh)) {
+      const times = fresh.querySelectorAll('time');
+      part.querySelectorAll('time').forEach((time, index) => time.isEqualNode(times[index]) || time.replaceWith(times[index]));
+    } else if (!isForced && isInUse(part)) {
+      held.hidden = false;
+    } else {
+      const focused = controls(part).indexOf(document.activeElement);
+      part.replaceChildren(...fresh.childNodes);
+      if (!part.querySelector('li button')) controls(part)[focused]?.focus({ preventScroll: true });
+    }
+  }
+}
+function warn(reason) {
+  held.hidden = true;
+  stale.textContent = 'These figures are out of date. ' + reason;
+  stale.hidden = document.getElementById('error') !== null;
+}
 async function update() {
-  const response = await fetch(here, { signal: AbortSignal.timeout(60000) });
-  const page = new DOMParser().parseFromString(await response.text(), 'text/html');
-  if (!response.ok) throw new Error(page.querySelector('.lead')?.textContent ?? '');
-  for (const part of parts) {
-    const { innerHTML } = page.getElementById(part.id);
-    const isInUse = part.querySelector('[open]') || (!getSelection().isCollapsed && getSelection().containsNode(part, true));
-    if (isInUse || part.innerHTML === innerHTML) continue;
-    const focused = controls(part).indexOf(document.activeElement);
-    part.replaceChildren(...page.getElementById(part.id).childNodes);
-    controls(part)[focused]?.focus({ preventScroll: true });
+  const slowTimer = setTimeout(warn, 10000, 'The server has not answered yet.');
+  try {
+    const response = await fetch(here, { signal: AbortSignal.timeout(60000) });
+    const page = new DOMParser().parseFromString(await response.text(), 'text/html');
+    const isOwnPage = page.getElementById('view') !== null;
+    const isUpdate = response.ok || (document.getElementById('error') && !document.getElementById('action-error'));
+    if (isOwnPage && isUpdate) {
+      latest = page;
+      stale.hidden = true;
+      show(false);
+    } else {
+      warn(isOwnPage ? page.querySelector('.lead').textContent : 'The server has sent another page.');
+    }
+    return response.ok;
+  } catch {
+    warn('The server does not answer.');
+    return false;
+  } finally {
+    clearTimeout(slowTimer);
   }
 }
 async function poll() {
+  if (parts(view).length === 0) return;
   const start = performance.now();
-  const stale = document.getElementById('stale');
-  try {
-    if (!document.hidden) {
-      await update();
-      stale.hidden = true;
-    }
-  } catch (error) {
-    stale.textContent = 'These figures are out of date. ' + (error.name === 'Error' ? error.message : 'The server does not answer.');
-    stale.hidden = false;
-  }
-  setTimeout(poll, Math.min(60000, Math.max(2000, 10 * (performance.now() - start))));
+  const isUpdated = !document.hidden && (await update());
+  setTimeout(poll, Math.min(isUpdated ? 60000 : 5000, Math.max(2000, 10 * (performance.now() - start))));
 }
-if (parts.length > 0) setTimeout(poll, 2000);
+setTimeout(poll, 2000);
+held.querySelector('button').addEventListener('click', () => show(true));
+view.addEventListener('keydown', (event) => {
+  if (event.target.id !== 'job' || event.key !== 'Enter' || event.shiftKey || event.isComposing) return;
+  event.preventDefault();
+  event.target.form.requestSubmit();
+});
+// A plain submission would rewrite the line breaks in a queue's name.
+view.addEventListener('submit', (event) => {
+  if (!event.target.matches('.find')) return;
+  event.preventDefault();
+  location.assign('?' + new URLSearchParams(new FormData(event.target)));
+});
 `;
 
 const toCspHash = (text: string): string => `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
@@ -185,7 +228,11 @@ export function renderDocument(title: string, main: Html): string {
 <style>${new Html(STYLE)}</style>
 </head>
 <body>
-<main>${main}<p id="stale" class="note ask" role="status" hidden></p></main>
+<main><div id="view">${main}</div></main>
+<aside aria-label="Updates" aria-live="polite">
+<p id="stale" class="note ask" hidden></p>
+<p id="held" class="note ask" hidden>The jobs have changed. <button>Update</button></p>
+</aside>
 <script type="module">${new Html(SCRIPT)}</script>
 </body>
 </html>

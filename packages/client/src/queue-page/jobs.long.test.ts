@@ -108,3 +108,46 @@ test('shows the finished steps of a job as text, and warns before it cancels tha
   await pressButton(send, page, 'Cancel this job');
   expect(await queue.get('A')).toBeNull();
 });
+
+/** Follows the links to the next pages, and returns each page's matches. */
+async function collectPages(store: Store, list: string, pattern: RegExp): Promise<string[][]> {
+  const send = await serve(queuePage(store, allowAll));
+  const pages: string[][] = [];
+  for (let page = await send(`?queue=mail&list=${list}`); ; page = await send(findUrlByLabel(page, 'Next page'))) {
+    pages.push([...new Set(visibleText(page).match(pattern))]);
+    if (!page.body.includes('Next page')) return pages;
+  }
+}
+
+test('pages through ready, delayed and grouped jobs, and lists each once', async (context) => {
+  const store = await context.open();
+  const kinds = [{ priority: 'high' }, {}, { priority: 'low' }, { after: '1h' }, { key: 'ann' }] as const;
+  const jobs = kinds.flatMap((options, kind) =>
+    Array.from({ length: 33 }, (_, index) => ({ ...options, id: `job-${kind}-${index}`, value: 1 })),
+  );
+  await store.queue('mail').addAll(jobs);
+  const pages = await collectPages(store, 'waiting', /job-\d-\d+/g);
+  expect(pages.map(({ length }) => length)).toEqual([50, 50, 50, 15]);
+  expect(pages.flat().toSorted()).toEqual(jobs.map(({ id }) => id).toSorted());
+});
+
+test('pages through more failed jobs with one id than fit on a page', async (context) => {
+  const store = await context.open();
+  const values = Array.from({ length: 60 }, (_, index) => `value-${index + 10}`);
+  for (const value of values) await store.put(`queues/mail/failed/a%23b#${value}`, JSON.stringify({ value }));
+  expect((await collectPages(store, 'failed', /value-\d+/g)).flat()).toEqual(values);
+});
+
+test('pages through the running jobs', async (context) => {
+  const store = await context.open();
+  const ids = Array.from({ length: 55 }, (_, index) => `job-${index}`);
+  await store.queue('mail').addAll(ids.map((id) => ({ id, value: 1 })));
+  const listed = Promise.withResolvers<string[][]>();
+  let startedCount = 0;
+  const handler = async (): Promise<void> => {
+    if (++startedCount === ids.length) listed.resolve(collectPages(store, 'running', /job-\d+/g));
+    await listed.promise;
+  };
+  await runWorkerUntil(context, store, handler, () => listed.promise.then(() => true), { concurrency: ids.length });
+  expect((await listed.promise).flat()).toEqual(ids);
+});

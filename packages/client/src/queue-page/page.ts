@@ -4,7 +4,7 @@
  * have consumed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { QueueControl } from '../queue/control.ts';
+import type { InspectedJob, QueueControl } from '../queue/control.ts';
 import type { BasicStore, Duration } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';
@@ -15,13 +15,13 @@ import type { QueueMetricsOptions } from './metrics.ts';
 import {
   type ButtonAction,
   buildUrl,
-  type FoundJob,
   type JobListing,
   LIST_NAMES,
   type Route,
   renderError,
   renderOverview,
   renderQueue,
+  renderTransientError,
 } from './views.ts';
 
 /**
@@ -55,9 +55,11 @@ const PAGE_SIZE = 50;
 type Action = (queue: QueueControl<unknown>, getParameter: (name: string) => string) => Promise<boolean | number>;
 
 const BUTTON_ACTIONS: Readonly<Record<ButtonAction, Action>> = {
-  retry: (queue, getParameter) => queue.retry(getParameter('id')),
-  discard: (queue, getParameter) => queue.discard(getParameter('id')),
-  cancel: (queue, getParameter) => queue.cancel(getParameter('id'), { running: getParameter('begun') === 'true' }),
+  retry: (queue, getParameter) => queue.retry({ handle: getParameter('handle') }),
+  discard: (queue, getParameter) => queue.discard({ handle: getParameter('handle') }),
+  cancel: (queue, getParameter) =>
+    queue.cancel({ handle: getParameter('handle') }, { running: getParameter('begun') === 'true' }),
+  'cancel-all': (queue) => queue.cancelAll(),
   'retry-all': (queue) => queue.retryAll(),
   'discard-all': (queue) => queue.discardAll(),
   // A missing `age` parameter is passed as the empty string, which `discardAll` rejects. Passing `undefined` would
@@ -108,14 +110,14 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
     if (isMutation && !mayChange) return errorPage(403, 'You may look at the queues, but not change them.');
     const query = new URLSearchParams(/\?(.*)/s.exec(request.url ?? '')?.[1]);
     return (isMutation ? handleAction(catalogue, query) : handleView(catalogue, query, mayChange)).catch(
-      storeErrorPage,
+      (error: unknown) => storeErrorPage(error, isMutation),
     );
   };
 
   return (request, response) => {
     const handleError = (error: unknown): PageResponse => {
       onError(error);
-      return errorPage(500, "Internal error. See the application's log for details.");
+      return errorPage(500, "Internal error. See the application's log for details.", request.method === 'POST');
     };
     void respond(request)
       .catch(handleError)
@@ -134,38 +136,28 @@ async function handleView(catalogue: Catalogue, query: URLSearchParams, isEditab
   const route = parseRoute(query);
   const queue = catalogue.queue(route.queue);
   if (queue === null) return errorPage(404, 'The page has no such queue.');
-  // The query parameter `again` marks a polling request. Polling does not reload lists that have buttons, so that rows
-  // do not move while the user clicks.
-  const shouldLoadJobs = !query.has('again') || (route.list === 'running' && route.job === '');
-  const [counts, jobs] = await Promise.all([queue.counts(), shouldLoadJobs ? loadJobs(queue, route) : null]);
+  const [counts, jobs] = await Promise.all([queue.counts(), loadJobs(queue, route)]);
   const outcome = { name: query.get('outcome') ?? '', count: Number(query.get('count')) };
   const main = renderQueue({ route, counts, jobs, isEditable, outcome });
   return { status: 200, title: `${route.queue} · Queues`, main };
 }
 
 async function loadJobs(queue: QueueControl<unknown>, { list, from, job }: Route): Promise<JobListing> {
-  if (job !== '') return { list: 'found', job: await findJob(queue, job) };
+  if (job !== '') return { list: 'found', jobs: await findJobs(queue, job) };
   switch (list) {
     case 'waiting':
-      return { list, jobs: await queue.waiting({ limit: PAGE_SIZE }) };
+      return { list, ...(await queue.listWaitingPage(from, PAGE_SIZE)) };
     case 'running':
-      return { list, jobs: (await queue.running()).slice(0, PAGE_SIZE) };
-    case 'failed': {
-      const jobs = await queue.failed({ fromId: from, limit: PAGE_SIZE + 1 });
-      const nextId = jobs[PAGE_SIZE]?.id ?? null;
-      // Several failed jobs can share an id. If they fill the whole page, start the next page after that id. Otherwise
-      // paging would never advance.
-      return { list, jobs: jobs.slice(0, PAGE_SIZE), nextId: nextId === jobs[0]?.id ? `${nextId}\0` : nextId };
-    }
+      return { list, ...(await queue.listRunningPage(from, PAGE_SIZE)) };
+    case 'failed':
+      return { list, ...(await queue.listFailedPage(from, PAGE_SIZE)) };
   }
 }
 
-async function findJob(queue: QueueControl<unknown>, id: string): Promise<FoundJob | null> {
-  const job = await queue.get(id);
-  if (job?.state !== 'failed') return job;
-  // `queue.get()` does not return the stack trace, so look it up with `queue.failed()`.
-  const failedJobs = await queue.failed({ fromId: id, limit: PAGE_SIZE });
-  return { ...job, details: failedJobs.find((each) => each.id === id && each.failedMs === job.failedMs)?.details };
+/** Browsers normalize the line breaks in a form's field, so each kind of line break is tried. */
+async function findJobs(queue: QueueControl<unknown>, id: string): Promise<InspectedJob[]> {
+  const ids = new Set([id, ...['\n', '\r\n', '\r'].map((lineBreak) => id.replace(/\r\n?|\n/g, lineBreak))]);
+  return (await Promise.all([...ids].map((each) => queue.inspect(each)))).filter((job) => job !== null);
 }
 
 async function handleAction(catalogue: Catalogue, query: URLSearchParams): Promise<PageResponse> {
@@ -186,14 +178,14 @@ function parseRoute(query: URLSearchParams): Route {
   return { queue: query.get('queue') ?? '', list, from: query.get('from') ?? '', job: query.get('job') ?? '' };
 }
 
-function errorPage(status: number, text: string): PageResponse {
-  return { status, main: renderError(text) };
+function errorPage(status: number, text: string, isMutation = false): PageResponse {
+  return { status, main: status >= 500 ? renderTransientError(text, isMutation) : renderError(text) };
 }
 
 /** Shows a store error to the visitor. This is safe, because the visitor is already allowed to see the jobs. */
-function storeErrorPage(error: unknown): PageResponse {
+function storeErrorPage(error: unknown, isMutation: boolean): PageResponse {
   if (!(error instanceof ClientError)) throw error;
   const advice =
     error.outcome === 'unknown' ? ' The change may have been applied, fully or in part. Check before you retry.' : '';
-  return errorPage(error.code === 'Misused' ? 400 : 503, `${error.message}${advice}`);
+  return errorPage(error.code === 'Misused' ? 400 : 503, `${error.message}${advice}`, isMutation);
 }

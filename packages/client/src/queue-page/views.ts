@@ -1,38 +1,43 @@
 /** The views of the queue dashboard: all queues, one queue with a list of its jobs, or an error. */
-import type { QueueCounts } from '../queue/control.ts';
-import type { FinishedStep, Queue } from '../store/types.ts';
+import type { InspectedJob, ListedJob, QueueCounts } from '../queue/control.ts';
+import type { Page } from '../queue/lookup.ts';
+import type { FinishedStep } from '../store/types.ts';
 import type { CountedQueue } from './catalogue.ts';
 import { type Html, html } from './document.ts';
 
 export const LIST_NAMES = ['waiting', 'running', 'failed'] as const;
 type ListName = (typeof LIST_NAMES)[number];
-export type ButtonAction = 'retry' | 'discard' | 'cancel' | 'retry-all' | 'discard-all' | 'expire' | 'pause' | 'resume';
-type ListedJob<Name extends ListName> = Awaited<ReturnType<Queue<unknown>[Name]>>[number];
-export type FoundJob = NonNullable<Awaited<ReturnType<Queue<unknown>['get']>>> & {
-  readonly details?: string | undefined;
-};
+export type ButtonAction =
+  | 'retry'
+  | 'discard'
+  | 'cancel'
+  | 'cancel-all'
+  | 'retry-all'
+  | 'discard-all'
+  | 'expire'
+  | 'pause'
+  | 'resume';
 
 /** The part of a queue that a URL selects. */
 export interface Route {
   readonly queue: string;
   readonly list: ListName;
-  /** The pagination cursor: the job id at which the page of failed jobs begins. */
+  /** The pagination cursor: where the page of jobs begins, or the empty string. */
   readonly from: string;
   /** The id of the job that is shown instead of the list, or the empty string. */
   readonly job: string;
 }
 
 export type JobListing =
-  | { readonly list: 'found'; readonly job: FoundJob | null }
-  | { readonly list: 'waiting'; readonly jobs: readonly ListedJob<'waiting'>[] }
-  | { readonly list: 'running'; readonly jobs: readonly ListedJob<'running'>[] }
-  | { readonly list: 'failed'; readonly jobs: readonly ListedJob<'failed'>[]; readonly nextId: string | null };
+  | { readonly list: 'found'; readonly jobs: readonly InspectedJob[] }
+  | ({ readonly list: 'waiting' } & Page<ListedJob<'waiting'>>)
+  | ({ readonly list: 'running' } & Page<ListedJob<'running'>>)
+  | ({ readonly list: 'failed' } & Page<ListedJob<'failed'>>);
 
 interface QueueState {
   readonly route: Route;
   readonly counts: QueueCounts;
-  /** The jobs to list, or null to show only the counts. */
-  readonly jobs: JobListing | null;
+  readonly jobs: JobListing;
   readonly isEditable: boolean;
   /**
    * The result of the last action. It comes from the URL and is untrusted, so it is used only to select a predefined
@@ -42,17 +47,24 @@ interface QueueState {
 }
 
 const LABELS = { waiting: 'Waiting', running: 'Running', failed: 'Failed' } as const;
+const EMPTY_MESSAGES = {
+  waiting: 'No jobs are waiting.',
+  running: 'No jobs are running.',
+  failed: 'No job has failed permanently.',
+} as const;
 /** The message shown after each action. The prefix `no-` means that the action had no effect. */
-const OUTCOME_MESSAGES = new Map<string, (jobs: string) => string>([
+const OUTCOME_MESSAGES = new Map<string, (count: number) => string>([
   ['retry', () => 'The job was requeued, and its attempt count was reset.'],
   ['discard', () => 'The job is discarded.'],
   ['cancel', () => 'The job is cancelled.'],
-  ['retry-all', (jobs) => `Requeued ${jobs}.`],
-  ['discard-all', (jobs) => `Discarded ${jobs}.`],
-  ['expire', (jobs) => `Discarded ${jobs}.`],
+  ['cancel-all', (count) => `Cancelled ${pluralize(count, 'waiting job')}.`],
+  ['retry-all', (count) => `Requeued ${pluralize(count, 'failed job')}.`],
+  ['discard-all', (count) => `Discarded ${pluralize(count, 'failed job')}.`],
+  ['expire', (count) => `Discarded ${pluralize(count, 'failed job')}.`],
   ['no-retry', () => 'Nothing changed: the job is no longer in the failed list.'],
   ['no-discard', () => 'Nothing changed: the job is no longer in the failed list.'],
   ['no-cancel', () => 'The job was not cancelled: it is no longer waiting. A worker may have claimed it.'],
+  ['no-cancel-all', () => 'Nothing changed: no job is waiting, except those that have begun their steps.'],
   ['no-retry-all', () => 'Nothing changed: no failed job is left.'],
   ['no-discard-all', () => 'Nothing changed: no failed job is left.'],
   ['no-expire', () => 'Nothing changed: no job is known to have failed that long ago.'],
@@ -72,6 +84,16 @@ export function buildUrl(
 
 export function renderError(text: string): Html {
   return html`<h1><a href="?">Queues</a></h1><p class="lead">${text}</p>`;
+}
+
+/**
+ * An error that the page's script replaces with the requested view once that loads. The error of an action then stays,
+ * because it says whether the action may have been applied.
+ */
+export function renderTransientError(text: string, isMutation: boolean): Html {
+  return html`<h1><a href="?">Queues</a></h1>
+${isMutation && html`<p id="action-error" class="note ask" role="alert">${text}</p>`}
+<div id="error" data-live>${!isMutation && html`<p class="lead">${text}</p>`}<p class="end quiet">This page loads again by itself.</p></div>`;
 }
 
 // ── all queues ────────────────────────────────────────────────────────────────────────────────────────────────
@@ -113,8 +135,8 @@ export function renderQueue(state: QueueState): Html {
   const tab = (list: ListName): Html =>
     html`<a href="${buildUrl({ queue: route.queue, list })}" ${list === route.list && route.job === '' && html`aria-current="page"`}><b class="${countClass(list, counts)}">${formatNumber(counts[list])}</b> ${LABELS[list]}</a>`;
   const pauseButton = counts.isPaused ? renderButton(route, 'resume', 'Resume') : renderButton(route, 'pause', 'Pause');
-  const note = OUTCOME_MESSAGES.get(outcome.name)?.(pluralize(outcome.count, 'failed job'));
-  const hasBulkButtons = isEditable && jobs?.list === 'failed' && counts.failed > 0;
+  const note = OUTCOME_MESSAGES.get(outcome.name)?.(outcome.count);
+  const hasBulkButtons = isEditable && jobs.list !== 'found' && counts[jobs.list] > 0;
   return html`<a href="?">All queues</a>
 <div id="counts" data-live>
 <div class="row head"><h1><bdi>${route.queue}</bdi></h1>${isEditable && pauseButton}</div>
@@ -122,8 +144,8 @@ export function renderQueue(state: QueueState): Html {
 <nav class="lists" aria-label="Jobs">${LIST_NAMES.map(tab)}</nav>
 </div>
 ${note !== undefined && html`<p class="note ${outcome.name.startsWith('no-') && 'ask'}" role="status">${note}</p>`}
-<div class="tools">${renderSearchForm(route)}${hasBulkButtons && renderBulkButtons(route)}</div>
-${jobs !== null && renderList(jobs, state)}`;
+<div class="tools">${renderSearchForm(route)}<div id="bulk" data-live>${hasBulkButtons && renderBulkButtons(route)}</div></div>
+<div id="jobs" data-live>${renderList(state)}</div>`;
 }
 
 function renderHealth({ isPaused, workers, oldestReadyAgeMs }: QueueCounts): Html {
@@ -137,44 +159,50 @@ function renderHealth({ isPaused, workers, oldestReadyAgeMs }: QueueCounts): Htm
   return html`${pluralize(workers, 'worker')} ${workers === 1 ? 'runs' : 'run'}. ${waitText}`;
 }
 
-function renderList(listing: JobListing, { route, counts, isEditable }: QueueState): Html {
-  if (listing.list === 'found') {
-    if (listing.job !== null) return html`<ol>${renderFoundJob(listing.job, isEditable ? route : null)}</ol>`;
-    return html`<p class="end quiet">No waiting, running or failed job has this id. Completed jobs are not stored.</p>`;
-  }
-  const renderItems = (items: readonly Html[], emptyText: string): Html =>
+function renderList({ route, counts, jobs: listing, isEditable }: QueueState): Html {
+  const items = renderItems(listing, isEditable ? route : null);
+  const renderOr = (emptyText: string): Html =>
     items.length === 0 ? html`<p class="end quiet">${emptyText}</p>` : html`<ol>${items}</ol>`;
-  const hasMore = listing.jobs.length > 0 && counts[listing.list] > listing.jobs.length;
-  const truncationNote =
-    hasMore &&
-    html`<p class="end quiet">These are the first ${listing.jobs.length} of ${formatNumber(counts[listing.list])}.</p>`;
+  if (listing.list === 'found')
+    return renderOr('No waiting, running or failed job has this id. Completed jobs are not stored.');
+  const { list, next } = listing;
+  if (route.from !== '') return html`${renderOr('This page has no jobs left.')}${renderPagination(route, next)}`;
+  // The counts and the jobs are read at different revisions. The next refresh reconciles them.
+  const firstPage = renderOr(counts[list] === 0 ? EMPTY_MESSAGES[list] : 'The jobs have just changed.');
+  if (next === null) return firstPage;
+  return html`${firstPage}<p class="end quiet">These are the first ${items.length} of ${formatNumber(counts[list])}.</p>${renderPagination(route, next)}`;
+}
+
+function renderItems(listing: JobListing, route: Route | null): Html[] {
   switch (listing.list) {
-    case 'waiting': {
-      const items = listing.jobs.map((job) => renderWaitingJob(job, isEditable ? route : null));
-      return html`${renderItems(items, 'No jobs are waiting.')}${truncationNote}`;
-    }
+    case 'found':
+      return listing.jobs.map((job) => renderFoundJob(job, route));
+    case 'waiting':
+      return listing.jobs.map((job) => renderWaitingJob(job, route));
     case 'running':
-      return html`<div id="running" data-live>${renderItems(listing.jobs.map(renderRunningJob), 'No jobs are running.')}${truncationNote}</div>`;
-    case 'failed': {
-      const items = listing.jobs.map((job) => renderFailedJob(job, isEditable ? route : null));
-      const isPaginated = route.from !== '' || listing.nextId !== null;
-      const emptyText =
-        route.from === '' ? 'No job has failed permanently.' : 'No failed job has this id or a later one.';
-      return html`${renderItems(items, emptyText)}${isPaginated && renderPagination(route, listing.nextId)}`;
-    }
+      return listing.jobs.map(renderRunningJob);
+    case 'failed':
+      return listing.jobs.map((job) => renderFailedJob(job, route));
   }
 }
 
+/** The field is a `textarea`, because an `input` drops line breaks. The HTML parser drops only the first one. */
 function renderSearchForm({ queue, list, job }: Route): Html {
   return html`<form class="find" role="search">
 <input type="hidden" name="queue" value="${queue}"><input type="hidden" name="list" value="${list}">
-<label for="job" class="quiet">Job id</label><input id="job" name="job" value="${job}"><button>Find</button>
+<label for="job" class="quiet">Job id</label><textarea id="job" name="job" rows="1" spellcheck="false">\n${job}</textarea><button>Find</button>
 </form>`;
 }
 
-/** The confirmations give no count, because more jobs may fail before the user confirms. */
-function renderBulkButtons({ queue, list }: Route): Html {
+/** The confirmations give no count, because more jobs may arrive before the user confirms. */
+function renderBulkButtons({ queue, list }: Route): Html | false {
+  if (list === 'running') return false;
   const route = { queue, list, from: '', job: '' };
+  if (list === 'waiting') {
+    const warning =
+      'Every waiting or delayed job of this queue is removed, including those on other pages. Jobs that have begun their steps stay.';
+    return html`<div class="buttons">${renderConfirmation('Cancel all', warning, renderButton(route, 'cancel-all', 'Cancel all waiting jobs'))}</div>`;
+  }
   const retryButton = renderButton(route, 'retry-all', 'Retry all failed jobs');
   const expireButtons = Object.entries(EXPIRY_AGES).map(([age, label]) =>
     renderButton(route, 'expire', `Older than ${label}`, { age }),
@@ -187,17 +215,17 @@ ${renderConfirmation('Discard all', 'Every failed job of this queue will be remo
 </div>`;
 }
 
-function renderPagination(route: Route, nextId: string | null): Html {
+function renderPagination(route: Route, next: string | null): Html {
   return html`<nav class="row end" aria-label="Pages">
 <span>${route.from !== '' && html`<a href="${buildUrl({ ...route, from: '' })}">First page</a>`}</span>
-${nextId !== null && html`<a href="${buildUrl({ ...route, from: nextId })}">Next page</a>`}
+${next !== null && html`<a href="${buildUrl({ ...route, from: next })}">Next page</a>`}
 </nav>`;
 }
 
 // ── jobs ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Renders the result of a search by id. In this section, a null `route` renders the job without buttons. */
-function renderFoundJob(job: FoundJob, route: Route | null): Html {
+function renderFoundJob(job: InspectedJob, route: Route | null): Html {
   switch (job.state) {
     case 'waiting':
     case 'delayed':
@@ -205,10 +233,7 @@ function renderFoundJob(job: FoundJob, route: Route | null): Html {
     case 'running':
       return renderRunningJob(job);
     case 'failed':
-      return renderFailedJob(
-        { ...job, error: job.error ?? '', details: job.details, attempts: job.attempt || undefined },
-        route,
-      );
+      return renderFailedJob({ ...job, error: job.error ?? '', attempts: job.attempt || undefined }, route);
   }
 }
 
@@ -222,7 +247,7 @@ function renderWaitingJob(job: ListedJob<'waiting'>, route: Route | null): Html 
   const warning = hasBegun
     ? 'The job has begun its steps. It is removed halfway, and nothing is undone.'
     : 'The job is removed, and never runs.';
-  const parameters = { id: job.id, ...(hasBegun && { begun: 'true' }) };
+  const parameters = { handle: job.handle, ...(hasBegun && { begun: 'true' }) };
   const buttons =
     route && renderConfirmation('Cancel', warning, renderButton(route, 'cancel', 'Cancel this job', parameters));
   return renderJob(job, facts, job.error !== undefined && renderJobError(job.error), buttons);
@@ -241,11 +266,11 @@ function renderFailedJob(job: ListedJob<'failed'>, route: Route | null): Html {
     renderPastTime(job.failedMs, (elapsed, date) => `failed ${elapsed} ago, at ${date}`) || 'failed',
     job.attempts !== undefined && pluralize(job.attempts, 'attempt'),
   ];
-  const { id } = job;
-  const discardButton = route && renderButton(route, 'discard', 'Discard this job', { id });
+  const { handle } = job;
+  const discardButton = route && renderButton(route, 'discard', 'Discard this job', { handle });
   const buttons =
     discardButton &&
-    html`${renderButton(route, 'retry', 'Retry', { id })}${renderConfirmation('Discard', 'The job and its error will be removed permanently.', discardButton)}`;
+    html`${renderButton(route, 'retry', 'Retry', { handle })}${renderConfirmation('Discard', 'The job and its error will be removed permanently.', discardButton)}`;
   return renderJob(job, facts, renderJobError(job.error, job.details), buttons);
 }
 

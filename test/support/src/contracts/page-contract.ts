@@ -237,8 +237,11 @@ function sizeContract(start: StartFixture, serve: Serve): void {
     meter.keysCounted = 0;
     await send('');
     expect(meter.keysCounted).toBe(JOB_COUNT + 3);
-    expect(visibleText(await send('?queue=long'))).toContain('These are the first 50 of 2,000.');
-    expect((await send('?queue=long&do=cancel&id=gone', 'POST')).headers.location).toContain('no-cancel');
+    const page = await send('?queue=long');
+    expect(visibleText(page)).toContain('These are the first 50 of 2,000.');
+    const cancelUrl = findUrlByLabel(page, 'Cancel this job');
+    await send(cancelUrl, 'POST');
+    expect((await send(cancelUrl, 'POST')).headers.location).toContain('no-cancel');
     expect(meter.entriesRead).toBeLessThan(JOB_COUNT / 4);
   });
 
