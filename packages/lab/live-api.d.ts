@@ -19,6 +19,7 @@ export interface LiveState {
 /** A member's status. An unreachable member keeps its last known term and log indexes. */
 export interface LiveMember {
   readonly name: string;
+  /** The host and port, or '' if the cluster does not reveal them. */
   readonly address: string;
   /** The member's role, or null if it is unreachable. */
   readonly role: LiveRole | null;
@@ -85,7 +86,10 @@ export interface LiveKeys {
 export interface LiveKey {
   /** The key's bytes, or those of the prefix, in base64url. */
   readonly id: string;
+  /** The key as text, with `\xff` for a byte that is not printable UTF-8. Requests give a prefix in this notation. */
   readonly text: string;
+  /** The part of `text` after the requested prefix. */
+  readonly suffix: string;
   readonly isPrefix: boolean;
   readonly version: number;
 }

@@ -1,13 +1,14 @@
 /** Tests the lab's Live view of a real cluster, in the page that `polder up` serves. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { symlinkSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import axe from 'axe-core';
 import type { Browser, Page } from 'playwright-core';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { chromiumPath, launch } from './chromium.ts';
 
 const POLDER_BIN = fileURLToPath(new URL('../../../packages/cli/bin/polder.js', import.meta.url));
@@ -63,13 +64,13 @@ describe.skipIf(executablePath === null)('a real cluster in the lab', () => {
   }
   const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
-  async function openLiveView(): Promise<Page> {
+  async function openLiveView(url = labUrl): Promise<Page> {
     const page = await browser.newPage({ viewport: VIEWPORTS[0] ?? null });
     page.setDefaultTimeout(120_000);
     page.on('pageerror', (error) => expect.fail(error.stack ?? error.message));
-    const { origin } = new URL(labUrl);
+    const { origin } = new URL(url);
     page.on('request', (request) => expect(new URL(request.url()).origin).toBe(origin));
-    await page.goto(`${labUrl}#live`);
+    await page.goto(`${url}#live`);
     return page;
   }
 
@@ -87,6 +88,76 @@ describe.skipIf(executablePath === null)('a real cluster in the lab', () => {
     }
     await page.setViewportSize(VIEWPORTS[0] ?? { width: 0, height: 0 });
   }
+
+  /** Starts `polder lab` for the test. */
+  async function startLab(...flags: readonly string[]): Promise<{ lab: ChildProcess; url: string }> {
+    const env = { ...process.env, XDG_STATE_HOME: join(directory, 'state') };
+    const lab = spawn(process.execPath, [POLDER_BIN, 'lab', ...flags], { env, stdio: ['ignore', 'pipe', 'ignore'] });
+    onTestFinished(() => void lab.kill('SIGKILL'));
+    const [line] = (await once(lab.stdout, 'data')) as [Buffer];
+    return { lab, url: line.toString().trim().replace(/#.*/, '') };
+  }
+
+  async function openForTest(url = labUrl): Promise<Page> {
+    const page = await openLiveView(url);
+    onTestFinished(() => page.close());
+    await page.getByRole('heading', { name: 'All three members are up' }).waitFor();
+    return page;
+  }
+
+  test('finds all members from one address, and says so while its server is silent', async () => {
+    const { lab, url } = await startLab('--endpoints', memberUrl);
+    const page = await openForTest(url);
+    lab.kill('SIGSTOP');
+    await page.getByRole('heading', { name: 'The server of this page has gone silent.' }).waitFor();
+    expect(await page.locator('.badge-live').count()).toBe(0);
+    lab.kill('SIGCONT');
+    await page.getByRole('heading', { name: 'All three members are up' }).waitFor();
+  });
+
+  test('waits for a cluster that cannot be located when the page connects', async () => {
+    // The lab's server refuses a stopped cluster on the default ports in the same way, but tests must not use those.
+    const link = join(directory, 'link');
+    symlinkSync(join(directory, 'data'), link, 'junction');
+    const { url } = await startLab('--data', link);
+    unlinkSync(link);
+    const page = await openLiveView(url);
+    onTestFinished(() => page.close());
+    await page.getByRole('heading', { name: 'Waiting for the cluster.' }).waitFor();
+    symlinkSync(join(directory, 'data'), link, 'junction');
+    await page.getByRole('heading', { name: 'All three members are up' }).waitFor();
+  });
+
+  test('opens a folder whose name is not UTF-8, and follows its keys and their values', async () => {
+    const put = (name: string, value: string): Promise<void> =>
+      callEtcdApi('kv/put', { key: Buffer.from(`\xff/${name}`, 'latin1').toString('base64'), value: base64(value) });
+    await put('first', '');
+    const page = await openForTest();
+    await page.getByRole('button', { name: 'Keys' }).click();
+    await page.getByRole('button', { name: '\\xff/' }).click();
+    await page.getByRole('button', { name: /^first/ }).waitFor();
+    await put('second', 'old value');
+    await page.getByRole('button', { name: /^second/ }).click();
+    await page.getByText('old value').waitFor();
+    await put('second', 'new value');
+    await page.getByText('new value').waitFor();
+  });
+
+  test('offers only to start members while all are stopped, and marks the keys as old until they are back', async () => {
+    const page = await openForTest();
+    await page.getByRole('button', { name: 'Keys' }).click();
+    await page.locator('.keys').waitFor({ state: 'attached' });
+    const names = ['m1', 'm2', 'm3'];
+    for (const name of names) {
+      await page.getByRole('button', { name: `Replica ${name}` }).press('Enter');
+      await page.getByRole('button', { name: `Replica ${name}, stopped` }).waitFor();
+    }
+    await page.getByText('This list is out of date.').waitFor();
+    expect(await page.getByRole('button', { name: /^(Stop|Cut the network)/ }).count()).toBe(0);
+    for (const name of names) await page.getByRole('button', { name: `Bring back ${name}` }).click();
+    await page.getByRole('heading', { name: 'All three members are up' }).waitFor();
+    await page.getByText('This list is out of date.').waitFor({ state: 'hidden' });
+  });
 
   test('can stop a member and browse keys, and requires a login once auth is enabled', async () => {
     await callEtcdApi('kv/put', { key: base64('shop/greeting'), value: base64('<b>hello</b>') });

@@ -11,7 +11,11 @@ const TIMEOUT_MS = 10_000;
 
 /** Performs the action. Throws a `LiveError` if the cluster rejects it. */
 export async function performAction(cluster: LocatedCluster, visitor: Visitor, action: LiveAction): Promise<void> {
-  const { responses } = await probeMembers(cluster, fetchStatus, UNTIL_QUORUM);
+  const { responses } = await probeMembers(
+    cluster,
+    async (url, signal) => (visitor.trusts(url) ? fetchStatus(url, signal) : null),
+    UNTIL_QUORUM,
+  );
   const names = responses.map((status) => status?.name ?? null);
   if (action.type === 'cut') return cutLinks(cluster, names, visitor, action.links);
   const { local, members } = cluster;

@@ -3,7 +3,8 @@ import { PolderMember } from '@polder/client/polder';
 import type { LiveState } from '@polder/lab/live-api.d.ts';
 import { credentialsFor } from '../../cluster/credentials.ts';
 import type { LocatedCluster } from '../../cluster/locate.ts';
-import { fetchStatus, isFaultInjectionOff, type MemberStatus } from '../../cluster/member-http.ts';
+import { isFaultInjectionOff, type MemberStatus } from '../../cluster/member-http.ts';
+import { MemberDiscovery } from './discovery.ts';
 import { LeaderHistory } from './leadership.ts';
 import { type Counters, LoadTracker, parseCounters } from './load.ts';
 import { buildObservation, findLeader } from './observe.ts';
@@ -12,8 +13,6 @@ import { isAuthorized } from './visitor.ts';
 const POLL_INTERVAL_MS = 1_000;
 /** Metrics are 150 KB per member, so they are scraped only in every fifth round. */
 const ROUNDS_PER_SCRAPE = 5;
-/** On a busy machine, even healthy members respond slowly. */
-const STATUS_TIMEOUT_MS = 2_000;
 const TIMEOUT_MS = 3_000;
 
 export interface Watcher {
@@ -24,6 +23,7 @@ export interface Watcher {
 }
 
 export class ClusterPoller {
+  readonly discovery = new MemberDiscovery();
   readonly #locateCluster: () => LocatedCluster;
   readonly #watchers = new Set<Watcher>();
   readonly #lastStatuses = new Map<string, MemberStatus>();
@@ -78,15 +78,15 @@ export class ClusterPoller {
   }
 
   async #pollOnce(round: number): Promise<LiveState> {
-    const { cluster, isRunning } = this.#locate();
+    const { cluster: located, isRunning } = this.#locate();
+    const responses = isRunning ? await this.discovery.fetchStatuses(located) : null;
+    const cluster = this.discovery.withAllMembers(located);
     const { local, members } = cluster;
     // Not awaited, because a hung member would delay the whole round. Rounds 0 and 1 both scrape, so that rates,
     // which need two readings, are available early.
     if (isRunning && (round % ROUNDS_PER_SCRAPE === 0 || round === 1))
-      void this.#scrapeMetrics(cluster).catch(() => undefined);
-    const statuses = await Promise.all(
-      members.map(async ({ url }) => (isRunning ? fetchStatus(url, AbortSignal.timeout(STATUS_TIMEOUT_MS)) : null)),
-    );
+      void this.#scrapeMetrics(this.discovery.withTrustedMembers(located)).catch(() => undefined);
+    const statuses = members.map(({ url }) => responses?.get(url) ?? null);
     for (const [i, status] of statuses.entries()) {
       if (status !== null) this.#lastStatuses.set(members[i]?.url ?? '', status);
     }
@@ -96,7 +96,7 @@ export class ClusterPoller {
     );
     const leader = findLeader(observation.members, observation.majority);
     this.#leadership.record(atMs, leader?.name ?? '', leader?.term ?? 0);
-    const allowsFaults = local?.file.breakable ?? this.#allowsFaults;
+    const allowsFaults = isRunning && (local?.file.breakable ?? this.#allowsFaults);
     return {
       ...observation,
       atMs,

@@ -3,6 +3,7 @@ import { ClientError } from '@polder/client';
 import { type EtcdClient, type EtcdResponse } from '@polder/client/etcd';
 import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
 import { prefixEnd } from '../../prefix-end.ts';
+import { formatKey } from './key-text.ts';
 
 const ROWS_PER_PAGE = 40;
 /**
@@ -44,15 +45,21 @@ export async function listKeys(
       if (folder !== null && name.subarray(0, folder.length).equals(folder)) continue;
       const slash = name.indexOf(SLASH, prefix.length);
       folder = slash < 0 ? null : name.subarray(0, slash + 1);
-      rows.push(toRow(folder ?? name, folder !== null, each));
+      rows.push(toRow(folder ?? name, prefix, folder !== null, each));
       cursor = folder === null ? Buffer.concat([name, ZERO_BYTE]) : Buffer.from(prefixEnd(folder));
     }
     if (!response.more) return { rows, next: null };
   }
 }
 
-function toRow(name: Buffer, isPrefix: boolean, { version }: KeyValue): LiveKey {
-  return { id: name.toString('base64url'), text: decodeText(name).text, isPrefix, version: Number(version) };
+function toRow(name: Buffer, prefix: Buffer, isPrefix: boolean, { version }: KeyValue): LiveKey {
+  return {
+    id: name.toString('base64url'),
+    text: formatKey(name),
+    suffix: formatKey(name.subarray(prefix.length)),
+    isPrefix,
+    version: Number(version),
+  };
 }
 
 /** Returns a key's past values, newest first. If `beforeRevision` is given, only older values are returned. */
@@ -64,7 +71,7 @@ export async function readHistory(
 ): Promise<LiveHistory> {
   const values: LiveValue[] = [];
   let revision = beforeRevision === null ? 0 : beforeRevision - 1;
-  const history = { key: decodeText(key).text, values };
+  const history = { key: formatKey(key), values };
   // In the first request, revision 0 means the current revision. Afterwards it means that there is no older value.
   while (values.length < VALUES_PER_PAGE && (revision > 0 || (values.length === 0 && beforeRevision === null))) {
     const request = { key, revision: BigInt(revision) };
@@ -96,7 +103,7 @@ function toLiveValue({ value, modRevision, version, lease }: KeyValue): LiveValu
 }
 
 /** Decodes UTF-8, or else returns hex. If `isTruncated`, the last character may be incomplete. */
-function decodeText(bytes: Uint8Array, isTruncated = false): { readonly text: string; readonly isText: boolean } {
+function decodeText(bytes: Uint8Array, isTruncated: boolean): { readonly text: string; readonly isText: boolean } {
   try {
     return { text: new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isTruncated }), isText: true };
   } catch {
@@ -113,7 +120,7 @@ export async function listLeases(client: EtcdClient, signal: AbortSignal): Promi
       id: formatLeaseId(ID),
       remainingSeconds: Number(TTL),
       grantedSeconds: Number(grantedTTL),
-      keys: keys.slice(0, MAX_LEASE_KEYS).map((key) => decodeText(key).text),
+      keys: keys.slice(0, MAX_LEASE_KEYS).map(formatKey),
       moreKeys: Math.max(0, keys.length - MAX_LEASE_KEYS),
     };
   });

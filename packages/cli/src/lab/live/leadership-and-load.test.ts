@@ -35,10 +35,25 @@ test('extends a leader’s period across a gap in observations only if the term 
 
 test('an unresponsive leader is still reported if it and its followers form a majority', () => {
   const member = (name: string, leader: number, role: LiveMember['role'] = 'follower') =>
-    ({ name, leader, role, term: role === null ? 1 : 2, isVoter: true }) as LiveMember;
+    ({
+      name,
+      leader,
+      role,
+      term: role === null ? 1 : 2,
+      isVoter: true,
+      reaches: [] as readonly number[],
+    }) as LiveMember;
   const members = [member('m1', 0, null), member('m2', 1), member('m3', 1), member('m4', 0), member('m5', 0)];
   expect(findLeader(members, 3)).toEqual({ name: 'm1', term: 2 });
   expect(findLeader([member('m1', 0, 'follower'), ...members.slice(1)], 3)).toBeNull();
+});
+
+test('finds the leader through one member that reaches those who have never responded', () => {
+  const hidden = (name: string) => ({ name, leader: 0, role: null, term: 0, isVoter: true }) as LiveMember;
+  const witness: LiveMember = { ...hidden('m1'), role: 'follower', leader: 2, term: 2, reaches: [1, 2, 3] };
+  const others = ['m2', 'm3', 'm4', 'm5'].map(hidden);
+  expect(findLeader([witness, ...others], 3)).toEqual({ name: 'm2', term: 2 });
+  expect(findLeader([{ ...witness, reaches: [1, 2] }, ...others], 3)).toBeNull();
 });
 
 test('polls the members only while a browser page is subscribed', async () => {

@@ -7,6 +7,7 @@ import type { LocatedCluster } from '../../cluster/locate.ts';
 import { CommandError, messageOf } from '../../exit-code.ts';
 import { parseAction, performAction } from './actions.ts';
 import { ClusterPoller } from './cluster-poller.ts';
+import { parseKey } from './key-text.ts';
 import { listKeys, listLeases, readHistory } from './keys.ts';
 import { LiveError, Visitor } from './visitor.ts';
 
@@ -28,7 +29,7 @@ const QUERIES: Readonly<Record<string, (client: EtcdClient, params: URLSearchPar
     '/live/keys': (client, params, signal) =>
       listKeys(
         client,
-        decodeBase64Url(params.get('prefix')),
+        parseKey(decodeBase64Url(params.get('prefix'))),
         params.has('from') ? decodeBase64Url(params.get('from')) : null,
         signal,
       ),
@@ -71,13 +72,14 @@ export class LiveView {
       const method = url.pathname === '/live/act' ? 'POST' : 'GET';
       if (request.method !== method) throw new LiveError(405, `Use ${method}.`);
       const cluster = this.#locateCluster();
-      const visitor = new Visitor(cluster, request);
+      const { discovery } = this.#poller;
+      const visitor = new Visitor(discovery.withTrustedMembers(cluster), request);
       if (url.pathname === '/live/state') return await this.#stream(visitor, response, headers);
       if (url.pathname === '/live/act') {
         const action = parseAction(await readBody(request));
         if (action === null) throw new LiveError(400, 'Invalid action.');
         await visitor.authenticate();
-        await performAction(cluster, visitor, action);
+        await performAction(discovery.withAllMembers(cluster), visitor, action);
         this.#poller.pollNow();
         return respond(200, {});
       }

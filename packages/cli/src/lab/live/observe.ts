@@ -33,7 +33,7 @@ export function buildObservation(
       const isVoter = voters.length === 0 || voters.includes(names[i] as string);
       return {
         name: names[i] as string,
-        address: new URL(url).host,
+        address: URL.parse(url)?.host ?? '',
         role: status === null ? null : toLiveRole(status, isVoter),
         isRunning: status !== null || (local === null ? null : pid !== null),
         isVoter,
@@ -54,22 +54,22 @@ export function buildObservation(
 
 /**
  * Returns the leader that a quorum of voters follows, or null. A leader that is too busy to respond to the lab's
- * server is still found: it is assumed to follow itself.
+ * server is assumed to follow itself. A member that has never responded (term 0) may be hidden from that server, and is
+ * assumed to follow the leader of a member that reaches it.
  */
 export function findLeader(
   members: readonly LiveMember[],
   majority: number,
 ): { readonly name: string; readonly term: number } | null {
-  const followerCounts = new Map<string, number>();
-  for (const { leader, term, isVoter } of members) {
-    if (leader === 0 || !isVoter) continue;
-    const key = `${term} ${leader}`;
-    followerCounts.set(key, (followerCounts.get(key) ?? 0) + 1);
-  }
-  for (const [key, count] of followerCounts) {
-    const [term = 0, leader = 0] = key.split(' ').map(Number);
-    const isLeaderUnresponsive = members[leader - 1]?.role === null;
-    if (count + (isLeaderUnresponsive ? 1 : 0) >= majority) return { name: members[leader - 1]?.name ?? '', term };
+  for (const { leader, term, reaches } of members) {
+    if (leader === 0) continue;
+    const followers = members.filter((member, i) =>
+      member.role === null
+        ? i + 1 === leader || (member.term === 0 && reaches.includes(i + 1))
+        : member.leader === leader && member.term === term,
+    );
+    if (followers.filter(({ isVoter }) => isVoter).length >= majority)
+      return { name: members[leader - 1]?.name ?? '', term };
   }
   return null;
 }

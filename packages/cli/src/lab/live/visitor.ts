@@ -50,6 +50,11 @@ export class Visitor {
     );
   }
 
+  /** Whether the visitor's credentials may be sent to this URL. */
+  trusts(url: string): boolean {
+    return this.#members.some((member) => member.url === url);
+  }
+
   createMemberClient(url: string): PolderMember {
     return new PolderMember(url, { tls: credentialsFor(url), user: this.#user });
   }

@@ -15,8 +15,21 @@ export function describeHealth(state: LiveState, scene: Scene): Caption {
   const downMembers = members.filter((member) => !member.up);
   const leader = findLeader(scene);
   if (upMembers.length === 0) return { headline: ['No member answers.'], detail: ['Is the cluster running?'] };
-  if (leader === null) {
-    if (upMembers.length < quorumSize)
+  // Members that others reach, but that have never answered the lab's server (term 0), are up, and hidden from it.
+  const hiddenMembers = downMembers.filter(
+    ({ id, term }) => term === 0 && upMembers.some(({ reachableIds }) => reachableIds.includes(id)),
+  );
+  const leaderId = leader?.id ?? hiddenMembers.find(({ id }) => upMembers.some((member) => member.leader === id))?.id;
+  const fullDiskIndex = state.members.findIndex(({ whyNoSpace }) => whyNoSpace !== null);
+  if (leaderId !== undefined && hiddenMembers.length > 0 && fullDiskIndex < 0) {
+    const hasAddresses = hiddenMembers.every(({ id }) => state.members[id - 1]?.address !== '');
+    return {
+      headline: [leaderId, ' leads. This page gets no answer from ', ...listNames(hiddenMembers), '.'],
+      detail: [`Other members do.${hasAddresses ? '' : ' Add the missing addresses to --endpoints.'}`],
+    };
+  }
+  if (leader === null && leaderId === undefined) {
+    if (upMembers.length + hiddenMembers.length < quorumSize)
       return {
         headline: ['Nobody leads, so nothing can be written.'],
         detail: [describeNoQuorum(upMembers, quorumSize)],
@@ -25,8 +38,7 @@ export function describeHealth(state: LiveState, scene: Scene): Caption {
       cuts.length > 0 ? 'No side of the cut has a majority.' : 'The others notice within seconds, and elect a leader.';
     return { headline: ['Nobody leads at the moment.'], detail: [detailText] };
   }
-  const fullDiskIndex = state.members.findIndex(({ whyNoSpace }) => whyNoSpace !== null);
-  if (fullDiskIndex >= 0)
+  if (leader === null || fullDiskIndex >= 0)
     return {
       headline: [fullDiskIndex + 1, ' has no space left, so nothing can be written.'],
       detail: [noSpaceReason(state, fullDiskIndex)],

@@ -24,6 +24,8 @@ const SPANS_IN_MINUTES = [1, 2, 5, 15, 30, 60];
 const MINUTE_MS = 60_000;
 const CURVE_HEIGHT = 20;
 const LABEL_WIDTH = 150;
+/** Keeps a label clear of the knob that marks the present. */
+const KNOB_CLEARANCE = 10;
 const GAP = 1.5;
 
 export function historyShapes(
@@ -98,7 +100,7 @@ function placeLeaderlessLabels(
     const isAtEnd = endX + LABEL_WIDTH > width;
     if (!isAtEnd && endX + LABEL_WIDTH > freeUntilX) continue;
     labels.push({
-      x: endX,
+      x: Math.min(endX, width - KNOB_CLEARANCE),
       text: `${Math.max(1, Math.round((toMs - fromMs) / 1_000))} s without a leader`,
       anchor: isAtEnd ? 'end' : 'start',
     });

@@ -5,7 +5,7 @@ import type { LiveHistory, LiveKey, LiveKeys, LiveValue } from '../../../live-ap
 import { Icon } from '../../page/icons.tsx';
 import { formatCount } from '../format-numbers.ts';
 import { type Connection, encodeBase64Url } from './connection.ts';
-import { RequestStatus, useRequest } from './request-status.tsx';
+import { RequestStatus, usePages } from './request-status.tsx';
 
 interface KeysProps {
   readonly connection: Connection;
@@ -37,11 +37,10 @@ export function Keys({ connection }: KeysProps): JSX.Element {
           onInput={(event) => (prefix.value = event.currentTarget.value)}
         />
       </form>
-      <KeyPage
+      <KeyList
         key={prefix.value}
         connection={connection}
         prefix={prefix.value}
-        from={null}
         onOpen={(row) => {
           if (row.isPrefix) prefix.value = row.text;
           else selectedKey.value = row;
@@ -56,29 +55,30 @@ export function parentPrefix(prefix: string): string {
   return prefix.slice(0, prefix.replace(/\/$/, '').lastIndexOf('/') + 1);
 }
 
-interface PageProps extends KeysProps {
+interface KeyListProps extends KeysProps {
   readonly prefix: string;
-  readonly from: string | null;
   readonly onOpen: (row: LiveKey) => void;
 }
 
-/** Shows one page of keys, with a button that loads the next page. */
-function KeyPage({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
-  const showsNextPage = useSignal(false);
-  const query = { prefix: encodeBase64Url(prefix), ...(from === null ? {} : { from }) };
-  const request = useRequest(() => connection.get<LiveKeys>('keys', query), `${prefix} ${from}`).value;
-  if (request.type !== 'loaded') return <RequestStatus state={request} />;
-  const { rows, next } = request.value;
+function KeyList({ connection, prefix, onOpen }: KeyListProps): JSX.Element {
+  const { showMore, ...request } = usePages<LiveKeys, string>(
+    (from, signal) =>
+      connection.get('keys', { prefix: encodeBase64Url(prefix), ...(from === null ? {} : { from }) }, signal),
+    ({ next }) => next,
+  );
+  if (request.value === null) return <RequestStatus {...request} />;
+  const rows = request.value.flatMap((page) => page.rows);
   return (
     <>
-      {rows.length === 0 && from === null && (
+      <RequestStatus {...request} />
+      {rows.length === 0 && (
         <p class="quiet-text">{prefix === '' ? 'There are no keys.' : 'No key begins with this prefix.'}</p>
       )}
       <ul class="keys">
         {rows.map((row) => (
           <li key={row.id}>
             <button type="button" onClick={() => onOpen(row)}>
-              <span class="key">{row.text.slice(prefix.length) || row.text}</span>
+              <span class="key">{row.suffix || row.text}</span>
               <small>
                 {row.isPrefix
                   ? 'prefix'
@@ -90,13 +90,10 @@ function KeyPage({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
           </li>
         ))}
       </ul>
-      {next !== null && !showsNextPage.value && (
-        <button type="button" class="text" onClick={() => (showsNextPage.value = true)}>
+      {showMore !== null && (
+        <button type="button" class="text" onClick={showMore}>
           More keys
         </button>
-      )}
-      {next !== null && showsNextPage.value && (
-        <KeyPage connection={connection} prefix={prefix} from={next} onOpen={onOpen} />
       )}
     </>
   );
@@ -108,7 +105,6 @@ interface HistoryProps extends KeysProps {
 }
 
 function History({ connection, entry: { id, text }, onClose }: HistoryProps): JSX.Element {
-  const refreshCount = useSignal(0);
   return (
     <>
       <div class="opened">
@@ -116,42 +112,35 @@ function History({ connection, entry: { id, text }, onClose }: HistoryProps): JS
           <Icon name="back" />
         </button>
         <h2>{text}</h2>
-        <button type="button" class="round quiet" aria-label="Read again" onClick={() => refreshCount.value++}>
-          <Icon name="repeat" />
-        </button>
       </div>
-      <Values key={refreshCount.value} connection={connection} id={id} before={null} />
+      <Values connection={connection} id={id} />
     </>
   );
 }
 
-/** Shows one page of a key's past values, with a button that loads older values. */
-function Values({
-  connection,
-  id,
-  before,
-}: KeysProps & { readonly id: string; readonly before: number | null }): JSX.Element {
-  const showsNextPage = useSignal(false);
-  const query = { key: id, ...(before === null ? {} : { before: String(before) }) };
-  const request = useRequest(() => connection.get<LiveHistory>('key', query), `${id} ${before}`).value;
-  if (request.type !== 'loaded') return <RequestStatus state={request} />;
-  const { values, before: olderPageCursor, isCompacted } = request.value;
+/** Shows a key's past values, with a button that loads older values. */
+function Values({ connection, id }: KeysProps & { readonly id: string }): JSX.Element {
+  const { showMore, ...request } = usePages<LiveHistory, number>(
+    (before, signal) =>
+      connection.get('key', { key: id, ...(before === null ? {} : { before: String(before) }) }, signal),
+    ({ before }) => before,
+  );
+  if (request.value === null) return <RequestStatus {...request} />;
+  const values = request.value.flatMap((page) => page.values);
   return (
     <>
-      {values.length === 0 && before === null && <p class="quiet-text">This key was deleted.</p>}
+      <RequestStatus {...request} />
+      {values.length === 0 && <p class="quiet-text">This key was deleted.</p>}
       <ol class="values">
         {values.map((value, i) => (
-          <Value key={value.revision} value={value} isCurrent={before === null && i === 0} />
+          <Value key={value.revision} value={value} isCurrent={i === 0} />
         ))}
       </ol>
-      {isCompacted && <p class="quiet-text">Older values were removed by a compaction.</p>}
-      {olderPageCursor !== null && !showsNextPage.value && (
-        <button type="button" class="text" onClick={() => (showsNextPage.value = true)}>
+      {request.value.at(-1)?.isCompacted && <p class="quiet-text">Older values were removed by a compaction.</p>}
+      {showMore !== null && (
+        <button type="button" class="text" onClick={showMore}>
           Older values
         </button>
-      )}
-      {olderPageCursor !== null && showsNextPage.value && (
-        <Values connection={connection} id={id} before={olderPageCursor} />
       )}
     </>
   );

@@ -139,6 +139,14 @@ describe('the drawing of the cluster', () => {
   });
 });
 
+test('names the leader that a member reports, if the lab has no address for the others', () => {
+  const hidden = { role: null, isRunning: null, address: '', reaches: [], leader: 0, term: 0 };
+  const state = createState({ 2: hidden, 3: hidden, 4: hidden, 5: hidden });
+  const { headline, detail } = describeHealth(state, toScene(state));
+  expect(headline.join('')).toBe('3 leads. This page gets no answer from 2, 3, 4 and 5.');
+  expect(detail.join('')).toContain('--endpoints');
+});
+
 describe('the timeline strip', () => {
   const formatTime = (atMs: number): string => String(atMs / 60_000);
 
@@ -212,7 +220,9 @@ describe('the connection', () => {
     connection.logIn('zoë', 'a:b');
     await expect.poll(() => connection.state.value?.members).toHaveLength(5);
     expect(requests[1]?.headers).toMatchObject({ authorization: `Polder ${encodeBase64Url('["zoë","a:b"]')}` });
-    await expect(connection.get('keys')).rejects.toThrow('The user or the password is wrong.');
+    await expect(connection.get('keys', {}, new AbortController().signal)).rejects.toThrow(
+      'The user or the password is wrong.',
+    );
     expect(connection.state.value).toBeNull();
     connection.close();
   });

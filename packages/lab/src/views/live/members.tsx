@@ -21,7 +21,7 @@ export function Members({ state, scene }: { readonly state: LiveState; readonly 
         </thead>
         <tbody>
           {state.members.map((member, i) => (
-            <tr key={member.address}>
+            <tr key={`${member.name} ${member.address}`}>
               <th scope="row">
                 <Sentence parts={[i + 1]} scene={scene} />
                 {member.name !== member.address && <small class="address">{member.address}</small>}

@@ -5,7 +5,7 @@ import { ActionButton } from '../../page/action-button.tsx';
 import { Sentence } from '../../ring/names.tsx';
 import type { Change } from '../../run/changes.ts';
 import { listActions } from '../cluster/actions.ts';
-import type { Connection, Phase } from './connection.ts';
+import type { Connection } from './connection.ts';
 import { describeHealth } from './health.ts';
 import { Keys } from './keys.tsx';
 import { Leases } from './leases.tsx';
@@ -25,12 +25,14 @@ export function LiveSidebar({ connection, onChange }: LiveSidebarProps): JSX.Ele
   const panel = useSignal<Panel>('Members');
   const state = connection.state.value;
   if (connection.phase.value === 'needsLogin') return <Login connection={connection} />;
-  if (state === null) return <NoClusterMessage phase={connection.phase.value} />;
+  if (state === null) return <NoClusterMessage connection={connection} />;
   const scene = toScene(state);
   const { headline, detail } = describeHealth(state, scene);
   const { may } = state;
-  const actions = listActions(scene, 0).filter(({ change: { type } }) => {
-    return type === 'cut' ? may.cut && scene.members.length > 1 : type !== 'write' && may.stop;
+  const actions = listActions(scene, 0).filter(({ change }) => {
+    if (change.type === 'cut') return may.cut && scene.members.length > 1 && scene.members.some(({ up }) => up);
+    if (change.type === 'stop') return may.stop && scene.members[change.member - 1]?.up === true;
+    return change.type !== 'write' && may.stop;
   });
   return (
     <>
@@ -70,10 +72,11 @@ export function LiveSidebar({ connection, onChange }: LiveSidebarProps): JSX.Ele
   );
 }
 
-function NoClusterMessage({ phase }: { readonly phase: Phase }): JSX.Element {
-  if (phase === 'connecting' || phase === 'watching') return <div class="caption" />;
+function NoClusterMessage({ connection }: { readonly connection: Connection }): JSX.Element {
+  const phase = connection.phase.value;
+  if (phase === 'connecting' || phase === 'watching' || phase === 'needsLogin') return <div class="caption" />;
   const [headline, advice] =
-    NO_CLUSTER_MESSAGES[phase === 'unreachable' || phase === 'forbidden' ? phase : 'noCluster'];
+    phase === 'unavailable' ? ['Waiting for the cluster.', connection.serverError.value] : NO_CLUSTER_MESSAGES[phase];
   return (
     <div class="caption" aria-live="polite">
       <h1>{headline}</h1>
@@ -86,6 +89,10 @@ const NO_CLUSTER_MESSAGES = {
   unreachable: [
     'The server of this page does not answer.',
     'The server stops when the command that started it exits. Run that command again, and open the address that it prints.',
+  ],
+  silent: [
+    'The server of this page has gone silent.',
+    'The state of the cluster is unknown until the server sends again. Is its command paused?',
   ],
   forbidden: [
     'This URL does not grant access to the cluster.',
