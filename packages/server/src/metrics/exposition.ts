@@ -1,7 +1,8 @@
 /**
  * Collects a member's metrics for Prometheus. The other files in this folder measure requests, the log and the process.
  */
-import { type PrometheusLabels, PrometheusWriter } from '@polder/resilience/prometheus/internal';
+import { type AddSample, type PrometheusLabels, PrometheusWriter } from '@polder/resilience/prometheus/internal';
+import { OperationError } from '../base/errors.ts';
 import type { Histogram } from './histogram.ts';
 
 export type Labels = PrometheusLabels;
@@ -12,9 +13,11 @@ export type MetricSource = (out: Exposition) => void;
 /** Builds a response in Prometheus's text format. All series of a metric are passed in one call. */
 export class Exposition {
   readonly #writer: PrometheusWriter;
+  readonly #commonLabels: Labels;
 
-  constructor(commonLabels?: Labels) {
+  constructor(commonLabels: Labels = {}) {
     this.#writer = new PrometheusWriter(commonLabels);
+    this.#commonLabels = commonLabels;
   }
 
   gauge(name: string, help: string, value: number | readonly (readonly [Labels, number])[]): void {
@@ -26,7 +29,7 @@ export class Exposition {
   }
 
   histogram(name: string, help: string, value: Histogram | readonly (readonly [Labels, Histogram])[]): void {
-    const addSample = this.#writer.family('histogram', name, help);
+    const addSample = this.#declareFamily('histogram', name, help);
     const series = Array.isArray(value) ? (value as readonly (readonly [Labels, Histogram])[]) : [[{}, value] as const];
     for (const [labels, histogram] of series as readonly (readonly [Labels, Histogram])[]) {
       const counts = histogram.cumulative();
@@ -43,13 +46,25 @@ export class Exposition {
     return this.#writer.toString();
   }
 
+  #declareFamily(type: 'counter' | 'gauge' | 'histogram', name: string, help: string): AddSample {
+    const addSample = this.#writer.family(type, name, help);
+    return (labels, value, suffix) => {
+      const takenLabel = Object.keys(labels).find((label) => Object.hasOwn(this.#commonLabels, label));
+      if (takenLabel !== undefined) {
+        const message = `The metric ${name} has the label "${takenLabel}" itself. Choose another name in options.labels.`;
+        throw new OperationError('InvalidRequest', 'notApplied', message);
+      }
+      addSample(labels, value, suffix);
+    };
+  }
+
   #writeSamples(
     name: string,
     type: 'counter' | 'gauge',
     help: string,
     value: number | readonly (readonly [Labels, number])[],
   ): void {
-    const addSample = this.#writer.family(type, name, help);
+    const addSample = this.#declareFamily(type, name, help);
     if (typeof value === 'number') return addSample({}, value);
     for (const [labels, sample] of value) addSample(labels, sample);
   }

@@ -27,6 +27,7 @@ test('a store and a class share one page of metrics, on which no series repeats'
   expect(page).toContain('polder_has_leader{cluster="c"} 1\n');
   expect(store.health()).toMatchObject({ hasLeader: true, peers: [] });
   expect(() => store.metrics({ labels: { 'a b': '' } })).toThrow(/labels/);
+  expect(() => store.metrics({ labels: { le: '1' } })).toThrow(/has the label "le" itself/);
   await store.close();
   expect(store.health().hasLeader).toBe(false);
 });
