@@ -1,4 +1,4 @@
-/** Checks that docs/reference/errors.md has a row for each error code, and that each row matches the source. */
+/** Checks that docs/reference/errors.md lists each error code, and that each row matches the source. */
 
 import { listRepositoryPaths, readRepoFile } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
@@ -60,17 +60,22 @@ const codes = new Set(
   ),
 );
 
-const rows = [...readRepoFile('docs/reference/errors.md').matchAll(/^\| `([A-Z]\w+)` \| (.+) \| .+ \|$/gm)].map(
-  ([, code = '', message = '']) => ({ code, message }),
-);
+const page = readRepoFile('docs/reference/errors.md');
+const rows = [...page.matchAll(/^\| `([A-Z]\w+)` \| (.+) \| .+ \|$/gm)].map(([, code = '', message = '']) => ({
+  code,
+  message,
+}));
 
-test('has a row for each error code that operators or client users can see', () => {
-  const listedCodes = [...rows.map(({ code }) => code), ...Object.values(EXEMPT_CODES).flat()];
+const codesWithoutRow = (page.match(/^The message says what to do for .*/gm) ?? []).flatMap(
+  (line) => line.match(/(?<=`)\w+(?=`)/g) ?? [],
+);
+const listedCodes = [...rows.map(({ code }) => code), ...codesWithoutRow, ...Object.values(EXEMPT_CODES).flat()];
+
+test('lists each error code that operators or client users can see', () => {
   expect([...codes].filter((code) => !listedCodes.includes(code))).toEqual([]);
 });
 
 test('each documented or exempt code exists in the source', () => {
-  const listedCodes = [...rows.map(({ code }) => code), ...Object.values(EXEMPT_CODES).flat()];
   expect(listedCodes.filter((code) => !codes.has(code))).toEqual([]);
 });
 

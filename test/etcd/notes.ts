@@ -26,7 +26,7 @@ export const RPCS: readonly Note[] = [
   [
     'Cluster.MemberAdd',
     'different',
-    'A voter is first added as a learner, and votes once it has caught up ([why](../operations/membership.md#what-etcd-does-differently))',
+    'A voter is first added as a learner, and votes once it has caught up ([why](../operations/membership.md))',
   ],
   ['Cluster.MemberUpdate', 'different', 'One peer URL per member. Its scheme must be that of the other members'],
   ['Maintenance.Status', 'same', 'With authentication on, clients must log in, as in etcd 3.5.28 and later'],

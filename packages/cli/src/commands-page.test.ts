@@ -9,7 +9,7 @@ import { addMemberFlags } from './serve/program.ts';
 const PAGE = '../../../docs/reference/commands.md';
 const WIDTH_COLUMNS = 110;
 /** A flag with identical text in at least this many commands is documented only once. */
-const COMMON_FLAG_MIN_COMMANDS = 4;
+const COMMON_FLAG_MIN_COMMANDS = 3;
 /** Exit codes that the page documents once, at the end. They are omitted from each command's section. */
 const USUAL_EXIT_CODES = [
   '0  done',

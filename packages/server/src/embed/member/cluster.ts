@@ -50,7 +50,7 @@ export type ClusterMemberStatus = Omit<MemberStatus, 'role'> & {
   readonly role: MemberStatus['role'] | 'down';
   /** The member for which this one has voted in its term, or whose ballot it has promised. PBFT has no such vote. */
   readonly votedFor: string | null;
-  /** The index of the last row of `log`. */
+  /** The index of the last row of `log`. Under PBFT it counts batches, whereas `commitIndex` counts commands. */
   readonly logLength: number;
 };
 
