@@ -59,7 +59,7 @@ describe.skipIf(lacksChromium)("the lab's Consistency and Load views", () => {
     await page.getByRole('switch', { name: 'Budget' }).click();
     await waitForCaption(page, 'The service is back 10 seconds later.');
     await page.keyboard.press('b');
-    await waitForCaption(page, 'never');
+    await waitForCaption(page, 'The service is still down');
     await page.keyboard.press('c');
     await waitForCaption(page, 'The service is back 4 seconds later.');
     await page.getByRole('slider', { name: 'Time' }).focus();

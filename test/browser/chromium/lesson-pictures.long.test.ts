@@ -120,7 +120,10 @@ describe.skipIf(lacksChromium)('the PBFT lesson and lessons with custom illustra
     expect(failingSeeds).toContain('11');
     await page.getByText(`${failingSeeds.length} of 20 runs fail`).waitFor();
     await page.locator('.timeline svg').getByText('new leader').waitFor();
-    await page.locator('.timeline svg').getByText('saved, then lost').waitFor();
+    await page
+      .locator('.timeline svg')
+      .getByText(/← .*lost$/)
+      .waitFor();
     await page.close();
   });
 
