@@ -13,6 +13,6 @@ test('the word "process" is not replaced inside keys and values', () => {
     { index: 1, time: 1, process: 1, type: 'ok', f: 'read', key: 'process', value: 'Processed' },
   ];
   const violation = checkLinearizable(history).violation as Violation;
-  const { more } = describeViolation(violation, pairOperations(history), 'Client');
+  const { more } = describeViolation({ violation, model: 'register' }, pairOperations(history), 'Client');
   expect(more).toMatch(/^Client 1 read "Processed" at key "process", but/);
 });

@@ -56,11 +56,12 @@ function describeVerdict(check: HistoryCheck): Finding {
     const notes = ['This assumes that the store was empty at revision 1. If not, use polder check --first-revision.'];
     return { result: 'broken', title, more: sentence, focus: chartEventId(operation), order: null, notes };
   }
-  const { violation, assumed } = check.verdict;
+  const { violation, assumed, model } = check.verdict;
   if (violation === undefined) return describeValidHistory(events);
   const notes =
     assumed === undefined ? [] : [`This assumes that ${assumed}. For another value, use polder check --first-value.`];
-  return { ...describeViolation(violation, pairOperations(normalizeFunctionNames(events), where), 'Process'), notes };
+  const operations = pairOperations(normalizeFunctionNames(events), where);
+  return { ...describeViolation({ violation, model }, operations, 'Process'), notes };
 }
 
 function describeTransactions({ violations, caveat }: TransactionVerdict, history: RecordedHistory): Finding {
@@ -116,12 +117,12 @@ function unknownFinding(title: string, detail: string, notes: readonly string[])
 
 /** Describes a linearizability violation. `processNoun` is the word that the description uses for a process. */
 export function describeViolation(
-  violation: Violation,
+  { violation, model }: { readonly violation: Violation; readonly model: string },
   operations: readonly Operation[],
   processNoun: 'Process' | 'Client',
 ): Finding {
   const { operation, order, sentence } = violation;
-  const isRegister = ['read', 'write', 'cas'].includes(operation.f);
+  const isRegister = model === 'register' || model === 'cas-register';
   const explanation = replaceUnquoted(sentence, (part) =>
     part
       .replace(/ \(events \d+ to \d+\)/, '')

@@ -94,9 +94,9 @@ function passingFinding(originalViolation: ReplayedRun['broken'], notes: readonl
 
 /** Explains a violation in terms of the clients' history, with references to the run's steps. */
 function historyFinding(history: readonly HistoryEvent[], steps: Steps, members: number): Finding | null {
-  const { violation } = checkLinearizable(history);
+  const { violation, model } = checkLinearizable(history);
   if (violation === undefined) return null;
-  const finding = describeViolation(violation, pairOperations(history), 'Client');
+  const finding = describeViolation({ violation, model }, pairOperations(history), 'Client');
   const clientSteps = new Map(
     steps.flatMap((step) => {
       const { event, atUs } = step;
