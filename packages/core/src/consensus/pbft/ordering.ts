@@ -79,12 +79,13 @@ export class Ordering extends SerializableState {
     this.#onAccepted = onAccepted;
   }
 
-  /** Returns the batches that this member holds: for each number the committed one, or else the proposed one. */
+  /** Returns for each number the committed batch, or else the proposed one, unless a later view has superseded it. */
   listBatches(): HeldBatch[] {
     const held = [...this.#slots.values()].flatMap(({ proposal, commitProof, batches }) => {
       const vote = commitProof?.[0] ?? proposal;
       const requests = vote && batches.get(vote.digest);
-      return vote && requests
+      const isSuperseded = commitProof === null && this.#view !== null && proposal?.view !== this.#view;
+      return vote && requests && !isSuperseded
         ? { sequence: vote.sequence, view: vote.view, requests, committed: commitProof !== null }
         : [];
     });
