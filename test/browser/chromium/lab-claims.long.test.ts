@@ -134,7 +134,7 @@ describe.skipIf(lacksChromium)('the claims of the lab', () => {
     await expect.poll(() => readHash(page)).toContain('t13000');
     await page.reload();
     expect(await page.getByLabel('Time').inputValue()).toBe('13000');
-    expect(await readCaption(page)).toMatch(/still down (39|40) seconds later/);
+    expect(await readCaption(page)).toMatch(/still down 40 seconds later/);
     await page.close();
   });
 

@@ -32,7 +32,7 @@ export function describeOutage(samples: readonly FleetSample[], settings: Settin
   const recoveryTimeMs = computeRecoveryMs(samples, settings);
   const outage = `The outage lasts ${formatSeconds(settings.outageSeconds)}.`;
   if (recoveryTimeMs === null) {
-    const sinceOutage = samples.filter(({ atMs }) => atMs > OUTAGE_FROM_MS + settings.outageSeconds * 1_000);
+    const sinceOutage = samples.filter(({ atMs }) => atMs >= OUTAGE_FROM_MS + settings.outageSeconds * 1_000);
     const headline = `${outage} The service is still down ${formatSeconds(Math.floor((sinceOutage.length * BROWNOUT.sampleMs) / 1_000))} later.`;
     return { headline, detail: explainCollapse(sinceOutage, settings), isFailure: true };
   }
