@@ -29,24 +29,22 @@ export interface Thumbnail {
 export const THUMBNAIL = { width: 160, height: 124, discRadius: 13, partitionWidth: 12 } as const;
 const RADIUS = { x: 44, y: 40 } as const;
 
-/** Builds a thumbnail of a scene. `lostWrite` is the label of the committed entry to draw as lost, if any. */
-export function buildThumbnail(scene: Scene, lostWrite = ''): Thumbnail {
+export function buildThumbnail(scene: Scene): Thumbnail {
   const layout = thumbnailLayout(scene.members.length);
   const members = scene.members.map((member): ThumbnailMember => {
     const { x, y, side } = layout.positions[member.id - 1] as ReplicaPosition;
     const newest = member.log.at(-1);
     const [, value = ''] = newest?.text.split('=') ?? [];
     const offset = (side === 'left' ? -1 : 1) * (THUMBNAIL.discRadius + 12);
-    const cell =
-      newest === undefined ? null : { x: x + offset, y, text: value, style: getCellStyle(newest, lostWrite) };
+    const cell = newest === undefined ? null : { x: x + offset, y, text: value, style: getCellStyle(newest) };
     return { id: member.id, name: member.name, style: memberStyle(member), x, y, cell };
   });
   const isPartitioned = partitionGroups(scene.members.length, scene.cuts).length > 1;
   return { members, partitionPath: isPartitioned ? (getPartitionBoundary(layout, scene.cuts)?.path ?? null) : null };
 }
 
-function getCellStyle({ text, isCommitted }: SceneEntry, lostWrite: string): CellStyle {
-  if (text === lostWrite) return 'lost';
+function getCellStyle({ isLost, isCommitted }: SceneEntry): CellStyle {
+  if (isLost === true) return 'lost';
   return isCommitted ? 'saved' : 'waiting';
 }
 

@@ -18,8 +18,8 @@ export function decorateScene(
   highlightedSteps: readonly RunStep[],
   operations = listHighlightedOperations(highlightedSteps),
 ): Scene {
-  const { lostWrite = '', isEnd = false } = highlightedSteps.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
-  const { members } = markLost(scene, lostWrite);
+  const { lostWrite = '', lostAt, isEnd = false } = highlightedSteps.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
+  const { members } = markLost(scene, lostWrite, lostAt);
   if (operations.length === 0) return { ...scene, members };
   const read = isEnd ? highlightedSteps.at(-1)?.operations.findLast(({ f }) => f === 'read') : undefined;
   const avatars = assignAvatars(operations, members.length);

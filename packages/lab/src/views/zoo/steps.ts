@@ -31,6 +31,8 @@ export interface RunStep extends TimedStep {
   readonly isEnd: boolean;
   /** The committed write that is lost at this step, such as `x=1`, or empty. */
   readonly lostWrite: string;
+  /** The only replica that has lost it, if the others may still return it. */
+  readonly lostAt?: number;
 }
 
 /** The maximum number of steps. Earlier ones are omitted. */
@@ -103,26 +105,31 @@ function explainLossUntilRead(recording: Recording, operations: readonly ClientO
   }));
   const atUs = last.invokedAtUs - 1;
   earlierSteps.push(...explainSelfStop(recording, lostWrite, write, earlierSteps.at(-1)?.atUs ?? 0, atUs));
+  const isUnapplied = findHolders(recording, lostWrite, atUs).includes(last.member);
+  const loss = { lostWrite, ...(isUnapplied && { lostAt: last.member }) };
   const lossStep = {
     ...describeCopies(recording, last.member, lostWrite, earlierSteps.at(-1)?.atUs ?? 0, atUs),
     atUs,
     isEnd: false,
-    lostWrite,
+    ...loss,
     operations: [write],
   };
   // Give the read the write's process number. Both come from one client, but its number changes after a timeout.
   const read = { ...last, process: write.process };
   const end = {
     atUs: recording.endUs,
-    title: `${formatWrite(lostWrite)} is lost`,
+    title: `${formatWrite(lostWrite)} is lost${isUnapplied ? ` at ${memberName(last.member)}` : ''}`,
     headline: [
       `The client that wrote ${formatWrite(lostWrite)} asks `,
       read.member,
       ` for x, and gets ${formatKeyValue(read.value)}.`,
     ],
-    detail: [`Nobody wrote anything later to replace ${formatWrite(lostWrite)}. A saved write is gone.`],
+    detail: [
+      `Nobody wrote anything later to replace ${formatWrite(lostWrite)}. `,
+      ...(isUnapplied ? [last.member, ' lists it as saved, but its data lack it.'] : ['A saved write is gone.']),
+    ],
   };
-  return [...earlierSteps, lossStep, { ...end, isEnd: true, lostWrite, operations: [read] }];
+  return [...earlierSteps, lossStep, { ...end, isEnd: true, ...loss, operations: [read] }];
 }
 
 /** Describes the replicas that halted because a leader contradicted their committed entries. */

@@ -8,7 +8,7 @@ import { useSize } from '../../page/size.ts';
 import type { ShownRun, View, ViewProps } from '../../page/views.ts';
 import { Sentence } from '../../ring/names.tsx';
 import { Ring } from '../../ring/ring.tsx';
-import { sceneAt } from '../../run/scene.ts';
+import { markLost, sceneAt } from '../../run/scene.ts';
 import { PROTOCOLS } from '../../run/setup.ts';
 import { displaySceneAt, type RunStore } from '../../run/store.ts';
 import { MembersTable } from '../cluster/members-table.tsx';
@@ -332,7 +332,7 @@ function KeyEventList({ run }: ViewProps): JSX.Element {
   }, [keyEventIndex]);
   return (
     <ol class="run-steps" aria-label="What happened" ref={list}>
-      {hunt.keyEvents.value.map(({ atUs, title, isEnd, lostWrite }, i) => (
+      {hunt.keyEvents.value.map(({ atUs, title, isEnd, lostWrite, lostAt }, i) => (
         <li key={atUs}>
           <button
             type="button"
@@ -340,7 +340,9 @@ function KeyEventList({ run }: ViewProps): JSX.Element {
             aria-current={i === keyEventIndex ? 'step' : undefined}
             onClick={() => hunt.jumpToKeyEvent(i)}
           >
-            {recording !== null && <ThumbnailView picture={buildThumbnail(sceneAt(recording, atUs, 0), lostWrite)} />}
+            {recording !== null && (
+              <ThumbnailView picture={buildThumbnail(markLost(sceneAt(recording, atUs, 0), lostWrite, lostAt))} />
+            )}
             <span>{title}</span>
           </button>
         </li>

@@ -103,6 +103,14 @@ describe('the step-by-step explanation of a failing run', () => {
     expect(new Set(copies.map(({ isLost }) => isLost))).toEqual(new Set([true]));
   });
 
+  test('marks a write that all logs hold as lost only at the replica that has not applied it', async () => {
+    const { lastStep, drawnSceneAt } = await findFailingRun('s1-half-chooses');
+    const { members } = drawnSceneAt(lastStep.atUs);
+    expect(members.every(({ log }) => log.some(({ text }) => text === lastStep.lostWrite))).toBe(true);
+    const marked = members.filter(({ log }) => log.some(({ isLost }) => isLost)).map(({ name }) => name);
+    expect(lastStep.title).toBe(`x = 8 is lost at ${marked.join()}`);
+  });
+
   test('draws a replica as stopped as soon as it notices a contradiction', async () => {
     const { recording, steps, drawnSceneAt } = await findFailingRun('r3-compares-nothing');
     const stopStep = steps.find(({ title }) => title.endsWith('stop')) ?? expect.fail('nobody stops');
