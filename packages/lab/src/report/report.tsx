@@ -67,9 +67,11 @@ function TextColumn({ viewer, run, narrative, content: { hints, link } }: TextCo
   const currentIndex = narrative.findLastIndex((event) => event.atUs <= atUs);
   const list = useRef<HTMLOListElement>(null);
   useEffect(() => {
-    // Scroll only if the list has its own scrollbar. On a phone it has none, and the whole page would jump.
-    const isScrollable = list.current !== null && getComputedStyle(list.current).overflowY !== 'visible';
-    if (isScrollable) list.current?.children[currentIndex]?.scrollIntoView({ block: 'nearest' });
+    // `scrollIntoView` would also scroll the verdict out of sight.
+    const step = list.current?.children[currentIndex]?.getBoundingClientRect();
+    if (list.current === null || step === undefined) return;
+    const { top, bottom } = list.current.getBoundingClientRect();
+    list.current.scrollTop += Math.min(step.top - top, Math.max(0, step.bottom - bottom));
   }, [currentIndex]);
   return (
     <div class="file-sidebar">
