@@ -85,6 +85,16 @@ describe.skipIf(lacksChromium)('the claims of the lab', () => {
     await visitor.close();
   });
 
+  test('a reload during playback keeps what the user has done', async () => {
+    const page = await lab.open('#dare');
+    await button(page, /^Stop ., which leads/).click();
+    await expect.poll(() => readHash(page)).toMatch(/\d+:stop/);
+    await page.reload();
+    await expect.poll(() => readHash(page)).toMatch(/\d+:stop/);
+    await button(page, 'Cut the network').waitFor();
+    await page.close();
+  });
+
   test('a lesson without a cluster does not offer to save an earlier run, and one with a cluster saves its own text', async () => {
     const page = await lab.openFastForwarded('#lessons/quorums/2');
     await page.locator('.replica').first().waitFor();

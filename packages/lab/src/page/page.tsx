@@ -1,5 +1,5 @@
 /** The frame around all views: header, text column, picture and timeline. */
-import { batch, useSignal, useSignalEffect } from '@preact/signals';
+import { batch, untracked, useSignal, useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { parseAddress } from '../run/address.ts';
@@ -49,10 +49,12 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
   const entry = findViewEntry(viewId.value);
   usePlaybackLoop(run, entry.isLive === true);
   useSignalEffect(() => {
-    // Update the URL only while paused, because playback would change it constantly.
     const view = findViewEntry(viewId.value);
-    if (view.isLive === true || (view.hasRun && (run.isPlaying.value || run.scene.value === null))) return;
-    writeAddress(run, view);
+    if (view.isLive === true) return;
+    // Playback would change the URL constantly, so it then follows only the user's changes.
+    if (view.hasRun && run.isPlaying.value) {
+      if (run.changes.value.length > 0) untracked(() => writeAddress(run, view));
+    } else if (!view.hasRun || run.scene.value !== null) writeAddress(run, view);
   });
   return (
     <>
