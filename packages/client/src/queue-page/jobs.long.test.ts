@@ -138,6 +138,14 @@ test('pages through more failed jobs with one id than fit on a page', async (con
   expect((await collectPages(store, 'failed', /value-\d+/g)).flat()).toEqual(values);
 });
 
+test('a search shows every job with that id', async (context) => {
+  const store = await addFailedJobs(context, ['a']);
+  await store.put('queues/mail/failed/a#2', JSON.stringify({ value: 'second' }));
+  await store.queue('mail').add('third', { id: 'a', replace: true });
+  const send = await serve(queuePage(store, allowAll));
+  expect(visibleText((await send('?queue=mail&job=a')).body)).toMatch(/third.*second.*bounced/);
+});
+
 test('pages through the running jobs', async (context) => {
   const store = await context.open();
   const ids = Array.from({ length: 55 }, (_, index) => `job-${index}`);

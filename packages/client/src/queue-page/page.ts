@@ -157,7 +157,7 @@ async function loadJobs(queue: QueueControl<unknown>, { list, from, job }: Route
 /** Browsers normalize the line breaks in a form's field, so each kind of line break is tried. */
 async function findJobs(queue: QueueControl<unknown>, id: string): Promise<InspectedJob[]> {
   const ids = new Set([id, ...['\n', '\r\n', '\r'].map((lineBreak) => id.replace(/\r\n?|\n/g, lineBreak))]);
-  return (await Promise.all([...ids].map((each) => queue.inspect(each)))).filter((job) => job !== null);
+  return (await Promise.all([...ids].map((each) => queue.inspect(each, PAGE_SIZE)))).flat();
 }
 
 async function handleAction(catalogue: Catalogue, query: URLSearchParams): Promise<PageResponse> {

@@ -63,7 +63,10 @@ const OUTCOME_MESSAGES = new Map<string, (count: number) => string>([
   ['expire', (count) => `Discarded ${pluralize(count, 'failed job')}.`],
   ['no-retry', () => 'Nothing changed: the job is no longer in the failed list.'],
   ['no-discard', () => 'Nothing changed: the job is no longer in the failed list.'],
-  ['no-cancel', () => 'The job was not cancelled: it is no longer waiting. A worker may have claimed it.'],
+  [
+    'no-cancel',
+    () => 'The job was not cancelled: it is no longer waiting. A worker has claimed it, or it was replaced or removed.',
+  ],
   ['no-cancel-all', () => 'Nothing changed: no job is waiting, except those that have begun their steps.'],
   ['no-retry-all', () => 'Nothing changed: no failed job is left.'],
   ['no-discard-all', () => 'Nothing changed: no failed job is left.'],
