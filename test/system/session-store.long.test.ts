@@ -491,11 +491,18 @@ describe('a request saves only its changes', () => {
     ],
     ['log out and in', { user: { id: 1 } }, (s) => delete s.user, (s) => (s.user = { id: 2 }), { user: { id: 2 } }],
     [
-      'empty and fill a cart',
+      'fill a cart that was emptied',
       { cart: { milk: 1 } },
       (s) => (s.cart = {}),
       (s) => (s.cart.tea = 1),
-      { cart: { tea: 1 } },
+      { cart: {} },
+    ],
+    [
+      'replace and change a user',
+      { auth: { user: { id: 1 } } },
+      (s) => (s.auth.user = { id: 2 }),
+      (s) => Object.assign(s.auth, { user: Object.assign(s.auth.user, { isVerified: true }), seen: 1 }),
+      { auth: { user: { id: 2 }, seen: 1 } },
     ],
     ['change one array', { list: [1] }, (s) => s.list.push(2), (s) => s.list.push(3), { list: [1, 3] }],
     ['clear and change a user', { user: { id: 1 } }, (s) => (s.user = null), (s) => (s.user.seen = 1), { user: null }],
@@ -533,6 +540,24 @@ describe('a request saves only its changes', () => {
     expect(await store.get('a')).not.toBeNull();
     pass(1);
     expect(await store.get('a')).toBeNull();
+  });
+
+  test('an assigned object takes the changes of those who hold it, and never those of a former holder', async () => {
+    const store = await createStore({ user: { id: 1 } });
+    const [former, assigner] = [await load(store), await load(store)];
+    await call(Object.assign(assigner, { user: { id: 2 } }), 'save');
+    const later = await load(store);
+    for (const [name, session] of [
+      ['a', former],
+      ['b', later],
+      ['c', assigner],
+      ['d', former],
+      ['e', later],
+    ]) {
+      session.user[name] = true;
+      await call(session, 'save');
+    }
+    expect(await read(store)).toEqual({ user: { id: 2, b: true, c: true, e: true } });
   });
 
   test('a member that lacks the latest save does not make the next one undo a change', async () => {

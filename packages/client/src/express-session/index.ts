@@ -116,6 +116,8 @@ export class RegisterStore extends expressSession.Store {
         ownJson: json,
         storedJson: json,
         objects: listObjects(save.data),
+        ownAssignments: save.assignments,
+        storedAssignments: save.assignments,
       });
       // A touch does not rewrite the cookie, and a later save takes its deadline from it.
       const { cookie } = save.data as { cookie?: { expires?: unknown } };

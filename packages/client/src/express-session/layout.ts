@@ -21,7 +21,11 @@ export interface Save {
   /** When the register that holds this save expires. */
   readonly keptUntilMs: number;
   readonly data: object;
+  /** By the path of a nested object, the version of the save that has assigned it. Objects of the first save have none. */
+  readonly assignments?: Assignments | undefined;
 }
+
+export type Assignments = Readonly<Record<string, number>>;
 
 export interface Touch {
   /** The version of the save that was the latest. */

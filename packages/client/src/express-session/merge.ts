@@ -6,13 +6,16 @@ type Fields = Readonly<Record<string, unknown>>;
 /** express-session recomputes `originalMaxAge` from two readings of the clock, so it drifts without being changed. */
 const MAX_AGE_DRIFT_MS = 1_000;
 
+/** express-session replaces the cookie's object when it loads a session, so its identity means nothing. */
+const COOKIE_PATH = toPath('', 'cookie');
+
 /** The nested objects of a session, by path. They tell a change within an object from the assignment of another one. */
 export type ObjectsByPath = ReadonlyMap<string, object>;
 
 export function listObjects(parent: object, parentPath = '', objects = new Map<string, object>()): ObjectsByPath {
   for (const [name, value] of Object.entries(parent)) {
-    if (!isRecord(value) || 'toJSON' in value) continue;
     const path = toPath(parentPath, name);
+    if (!isRecord(value) || 'toJSON' in value || path === COOKIE_PATH) continue;
     listObjects(value, path, objects.set(path, value));
   }
   return objects;
@@ -22,8 +25,13 @@ function toPath(parentPath: string, name: string): string {
   return parentPath + JSON.stringify(name);
 }
 
-/** Whether the request still has the object at this path that it had at first. */
-type IsKept = (path: string) => boolean;
+/** The identities of the nested objects, which JSON does not show. */
+interface Identities {
+  /** Whether the request still has the object at this path that it had at first. */
+  readonly isKept: (path: string) => boolean;
+  /** Whether another request has assigned an object to this path meanwhile. */
+  readonly isReplaced: (path: string) => boolean;
+}
 
 /**
  * Applies a request's changes to the stored session.
@@ -32,10 +40,10 @@ type IsKept = (path: string) => boolean;
  * @param own The session as the request has it now. It is returned itself if nobody else has changed anything.
  * @param stored The latest save.
  */
-export function mergeSession(base: Fields, own: Fields, stored: Fields, isKept: IsKept): Fields {
+export function mergeSession(base: Fields, own: Fields, stored: Fields, identities: Identities): Fields {
   if (isDeepStrictEqual(base, stored)) return own;
-  // express-session replaces the cookie's object when it loads a session.
-  const merged = mergeFields(base, own, stored, '', (path) => path === toPath('', 'cookie') || isKept(path));
+  const isKept = (path: string): boolean => path === COOKIE_PATH || identities.isKept(path);
+  const merged = mergeFields(base, own, stored, '', { ...identities, isKept });
   const { cookie } = merged;
   if (!isRecord(cookie)) return merged;
   // Each request renews `expires`, so only `originalMaxAge` shows who has changed the lifetime.
@@ -44,22 +52,22 @@ export function mergeSession(base: Fields, own: Fields, stored: Fields, isKept: 
   return { ...merged, cookie: { ...cookie, ...lifetime } };
 }
 
-function mergeFields(base: Fields, own: Fields, stored: Fields, path: string, isKept: IsKept): Fields {
+function mergeFields(base: Fields, own: Fields, stored: Fields, path: string, identities: Identities): Fields {
   const names = new Set([...Object.keys(stored), ...Object.keys(own)]);
   const entries = [...names].map((name) => [
     name,
-    mergeValue(getField(base, name), getField(own, name), getField(stored, name), toPath(path, name), isKept),
+    mergeValue(getField(base, name), getField(own, name), getField(stored, name), toPath(path, name), identities),
   ]);
   return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
 }
 
 /** Undefined stands for an absent field. */
-function mergeValue(base: unknown, own: unknown, stored: unknown, path: string, isKept: IsKept): unknown {
+function mergeValue(base: unknown, own: unknown, stored: unknown, path: string, identities: Identities): unknown {
   if (isDeepStrictEqual(base, own)) return stored;
   // An assigned object is one value. Mixed with another, it could give one tenant the role from the other.
-  if (!isRecord(own) || !isRecord(base) || !isKept(path)) return own;
-  // A change within an object does not bring it back: `user.lastSeen` must not undo `delete session.user`.
-  return isRecord(stored) ? mergeFields(base, own, stored, path, isKept) : stored;
+  if (!isRecord(own) || !isRecord(base) || !identities.isKept(path)) return own;
+  // A change ends with its object: `user.isVerified` must neither undo `delete session.user` nor verify the next user.
+  return isRecord(stored) && !identities.isReplaced(path) ? mergeFields(base, own, stored, path, identities) : stored;
 }
 
 interface Lifetime {

@@ -2,8 +2,8 @@
 import type { RegisterResult, RegisterSession, Registers } from '../store/register-types.ts';
 import type { Duration } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
-import { groupSessions, type Save, StoredSession, sessionPrefix, type Touch } from './layout.ts';
-import { mergeSession, type ObjectsByPath } from './merge.ts';
+import { type Assignments, groupSessions, type Save, StoredSession, sessionPrefix, type Touch } from './layout.ts';
+import { listObjects, mergeSession, type ObjectsByPath } from './merge.ts';
 
 /** A save is kept for this many times its `ttl`, so that only an occasional touch has to copy it. */
 const RETENTION_FACTOR = 2;
@@ -27,6 +27,9 @@ export interface Origin extends Pick<Save, 'version' | 'finalMs'> {
   /** The session as it was stored. After a save, it may have changes of others, which the request does not see. */
   readonly storedJson: string;
   readonly objects: ObjectsByPath;
+  /** The saves that have assigned `objects`, and those of `storedJson`. */
+  readonly ownAssignments: Assignments | undefined;
+  readonly storedAssignments: Assignments | undefined;
 }
 
 /** A session as a request passes it. */
@@ -94,12 +97,16 @@ export class SessionCall {
     const nowMs = Date.now();
     const finalMs = Math.min(previous?.finalMs ?? nowMs + this.#settings.maxLifetimeMs, origin?.finalMs ?? Infinity);
     if (isRevoked || finalMs <= nowMs) return null;
-    const data = origin === undefined ? own.data : applyChanges(own, origin, previous);
+    const version = Math.max(nowMs, lastVersion + 1);
+    const stored = origin === undefined ? previous : chooseLatest(origin, previous);
+    const data = origin === undefined || stored === null ? own.data : applyChanges(own, origin, stored);
+    const assignedPaths = stored === null ? [] : [...own.objects.keys()].filter((path) => !isKept(own, origin, path));
+    const assigned = Object.fromEntries(assignedPaths.map((path) => [path, version]));
+    const assignments = pruneAssignments({ ...stored?.assignments, ...assigned }, data);
     const ttlMs = getTtlMs(data);
     // The save must outlive the older ones, also a copy that a concurrent touch is writing.
     const keptUntilMs = Math.max(othersKeptUntilMs, retainUntilMs(Math.max(ttlMs, previous?.ttlMs ?? 0), nowMs));
-    const version = Math.max(nowMs, lastVersion + 1);
-    const save: Save = { version, ttlMs, endsAtMs: nowMs + ttlMs, finalMs, keptUntilMs, data };
+    const save: Save = { version, ttlMs, endsAtMs: nowMs + ttlMs, finalMs, keptUntilMs, data, assignments };
     await this.#write(id, 'saved', save, keptUntilMs - nowMs);
     return {
       id,
@@ -109,6 +116,8 @@ export class SessionCall {
       ownJson: JSON.stringify(own.data),
       storedJson: JSON.stringify(data),
       objects: own.objects,
+      ownAssignments: { ...origin?.ownAssignments, ...assigned },
+      storedAssignments: assignments,
     };
   }
 
@@ -175,11 +184,31 @@ export class SessionCall {
   }
 }
 
-function applyChanges({ data, objects }: OwnSession, origin: Origin, latest: Save | null): object {
-  // Without a majority, the member may lack the save that the request knows.
-  const stored = latest !== null && latest.version >= origin.version ? latest.data : JSON.parse(origin.storedJson);
-  const isKept = (path: string): boolean => objects.has(path) && objects.get(path) === origin.objects.get(path);
-  return mergeSession(JSON.parse(origin.ownJson), data as Record<string, unknown>, stored, isKept);
+type Content = Pick<Save, 'data' | 'assignments'>;
+
+/** Without a majority, the member may lack the save that the request knows. */
+function chooseLatest(origin: Origin, latest: Save | null): Content {
+  if (latest !== null && latest.version >= origin.version) return latest;
+  return { data: JSON.parse(origin.storedJson), assignments: origin.storedAssignments };
+}
+
+function isKept({ objects }: OwnSession, origin: Origin | undefined, path: string): boolean {
+  return objects.has(path) && objects.get(path) === origin?.objects.get(path);
+}
+
+function applyChanges(own: OwnSession, origin: Origin, { data, assignments }: Content): object {
+  type Fields = Record<string, unknown>;
+  return mergeSession(JSON.parse(origin.ownJson), own.data as Fields, data as Fields, {
+    isKept: (path) => isKept(own, origin, path),
+    isReplaced: (path) => assignments?.[path] !== origin.ownAssignments?.[path],
+  });
+}
+
+/** Forgets the objects that the session no longer has. */
+function pruneAssignments(assignments: Assignments, data: object): Assignments | undefined {
+  const objects = listObjects(data);
+  const entries = Object.entries(assignments).filter(([path]) => objects.has(path));
+  return entries.length === 0 ? undefined : Object.fromEntries(entries);
 }
 
 function retainUntilMs(ttlMs: number, nowMs: number): number {
