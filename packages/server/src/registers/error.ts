@@ -64,7 +64,7 @@ export function adviceFor(code: RegisterErrorCode): string {
     case 'ClockDrift':
       return 'The clock of this member differs too much from most others, or is behind its own log. Set the clock, or ask another member.';
     case 'LevelRefused':
-      return 'Keys with this prefix accept only strong writes.';
+      return 'Keys with this prefix accept only strong writes. Use the level strong.';
     case 'SiblingsOnly':
       return 'Keys with this prefix keep concurrent values. Read and write them as siblings, at level eventual or causal. A write needs the context of a read, or an empty context.';
     case 'NoSiblings':

@@ -42,7 +42,7 @@ export async function listen(
   const healthUrls = options.listenMetricsUrls ?? [];
   const { self, logger, certificates } = host.options;
   if (breakable && (host.links.tcp === null || self.clientPort === undefined)) {
-    throw new PolderError('NotBreakable', 'Fault injection requires a peerPort and a clientPort.');
+    throw new PolderError('NotBreakable', 'Fault injection requires a peerPort and a clientPort. Add both.');
   }
   if (self.clientPort === undefined) {
     if (healthUrls.length === 0) return null;
