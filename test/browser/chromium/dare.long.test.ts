@@ -5,7 +5,7 @@
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
 import { playUntil } from './animation-clock.ts';
-import { expectAccessible, lacksChromium, PHONE, serveLab } from './lab-page.ts';
+import { expectAccessible, lacksChromium, PHONE, pauseUntilAddressed, serveLab } from './lab-page.ts';
 
 describe.skipIf(lacksChromium)('the dare', () => {
   const lab = serveLab();
@@ -36,7 +36,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await playUntil(page.getByText('1 write confirmed'));
     await stopLeader(page);
     await playUntil(page.getByRole('img', { name: /You said \d+ was saved!$/ }));
-    await page.getByRole('button', { name: 'Pause' }).click();
+    await pauseUntilAddressed(page);
     await expect.poll(() => new URL(page.url()).hash).toMatch(/^#dare\?.*at=\d+/);
     await expectAccessible(page);
     const [confirmedCount, lostCount] = await readCounters(page);

@@ -5,7 +5,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
 import { playUntil } from './animation-clock.ts';
-import { lacksChromium, PHONE, serveLab } from './lab-page.ts';
+import { lacksChromium, PHONE, pauseUntilAddressed, serveLab } from './lab-page.ts';
 
 const LAPTOP = { viewport: { width: 1280, height: 800 } };
 const TOUCH = { viewport: PHONE, isMobile: true, hasTouch: true };
@@ -67,8 +67,8 @@ describe.skipIf(lacksChromium)('the claims of the lab', () => {
     await button(page, /^Stop ., which leads/).click();
     await button(page, /^Skip to the stop/).click();
     await playUntil(page.locator('.score .broken'));
-    await button(page, 'Pause').click();
-    await expect.poll(() => readHash(page)).toMatch(/do=\d+:stop.*engine=/);
+    await pauseUntilAddressed(page);
+    expect(readHash(page)).toMatch(/do=\d+:stop.*engine=/);
     const link = page.url();
     await page.reload();
     await page.getByText(/^You injected a bug/).waitFor();

@@ -107,3 +107,11 @@ export async function expectAccessibleInAllLayouts(page: Page): Promise<void> {
   }
   await page.setViewportSize(DESKTOP);
 }
+
+/** Pauses, and waits until the address names that moment. Until then it names the moment of the last change. */
+export async function pauseUntilAddressed(page: Page): Promise<void> {
+  const hash = await page.evaluate<string>('location.hash');
+  await page.getByRole('button', { name: 'Pause' }).click();
+  await expect.poll(() => page.evaluate('location.hash')).not.toBe(hash);
+  await page.waitForURL((url) => url.hash !== hash);
+}

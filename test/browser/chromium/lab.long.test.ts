@@ -145,8 +145,9 @@ describe.skipIf(lacksChromium)('the lab', () => {
     await playUntilCaption(page, /has stopped/);
     await page.keyboard.press('Space');
     await page.getByRole('button', { name: 'Play' }).waitFor();
-    await expect.poll(() => new URL(page.url()).hash).toMatch(/at=\d+/);
-    const { hash } = new URL(page.url());
+    await page.keyboard.press('l');
+    const hash = await page.evaluate<string>('location.hash');
+    expect(hash).toMatch(/at=\d+/);
     const otherPage = await open({}, hash);
     expect(await readReplicaRows(otherPage)).toEqual(await readReplicaRows(page));
     await expect(otherPage.getByRole('status').innerText()).resolves.toBe('');

@@ -143,7 +143,7 @@ test('a search shows every job with that id', async (context) => {
   await store.put('queues/mail/failed/a#2', JSON.stringify({ value: 'second' }));
   await store.queue('mail').add('third', { id: 'a', replace: true });
   const send = await serve(queuePage(store, allowAll));
-  expect(visibleText((await send('?queue=mail&job=a')).body)).toMatch(/third.*second.*bounced/);
+  expect(visibleText(await send('?queue=mail&job=a'))).toMatch(/third.*second.*bounced/);
 });
 
 test('pages through the running jobs', async (context) => {
