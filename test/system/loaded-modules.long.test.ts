@@ -47,8 +47,8 @@ async function sourcesLoadedBy(program: string): Promise<string[]> {
   return log.sources();
 }
 
-test('positive control: the module log detects the bug zoo when the simulator is imported', async () => {
-  const sources = await sourcesLoadedBy(`import '@polder/core/simulation';`);
+test('positive control: the module log detects the bug zoo when it is imported', async () => {
+  const sources = await sourcesLoadedBy(`import '@polder/core/protocols/internal';`);
   expect(sources.filter((path) => VERIFICATION_ONLY.test(path))).toContainEqual(expect.stringContaining('/zoo/'));
 });
 
