@@ -9,7 +9,7 @@ import { startCluster } from '@polder/server';
 import { seedCount } from '@polder/test-support/seeds';
 import express from 'express';
 import session from 'express-session';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 
 const MINUTE = 60_000;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { SeededStream, StreamPurpose } from '../chaos/seeded-stream.ts';
 import type { Body } from './protocol.ts';
@@ -75,8 +75,8 @@ describe('seq-kv is sequentially consistent, but not linearizable', () => {
     fc.tuple(fc.constantFrom('x', 'y'), fc.nat(1), fc.nat(1)).map(([key, from, to]) => cas(key, from, to)),
   );
 
-  test('is sequentially consistent', () => {
-    fc.assert(
+  test('is sequentially consistent', async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.array(fc.tuple(fc.nat(2), requests), { maxLength: 7 }), (seed, script) => {
         const service = createSeqKv(seed);
         const exchanges = script.map(([client, request]) => ({

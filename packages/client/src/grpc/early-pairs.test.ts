@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RangeResponse } from '../generated/etcdserverpb/rpc.ts';
 import { ResponseReader } from './answer-reader.ts';
@@ -56,8 +56,8 @@ function tryDecode(decode: () => RangeResponse): unknown {
   }
 }
 
-it('reassembles a chunked response into the original message and key-value pairs', () => {
-  fc.assert(
+it('reassembles a chunked response into the original message and key-value pairs', async () => {
+  await fc.assert(
     fc.property(responses, chunkOffsets, (response, offsets) => {
       const message = RangeResponse.encode(response).finish();
       const reassembled = reassemble(message, offsets) as Uint8Array;

@@ -1,5 +1,5 @@
 import { BinaryReader } from '@bufbuild/protobuf/wire';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { RangeResponse } from '../generated/etcdserverpb/rpc.ts';
 import { KeyValue } from '../generated/mvccpb/kv.ts';
@@ -17,8 +17,8 @@ const pair: fc.Arbitrary<KeyValue> = fc.record({
   lease: fc.oneof(fc.constant(0n), fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n)),
 });
 
-it('key-value pairs round-trip through a range response', () => {
-  fc.assert(
+it('key-value pairs round-trip through a range response', async () => {
+  await fc.assert(
     fc.property(fc.array(pair), (kvs) => {
       const response: RangeResponse = { header: undefined, kvs, more: true, count: 9n };
       expect(decodeRangeResponse(RangeResponse.encode(response).finish())).toEqual(response);

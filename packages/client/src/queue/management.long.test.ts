@@ -3,7 +3,7 @@
  * cannot be part of the contract tests.
  */
 import { ContractContext } from '@polder/test-support/contracts/world';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import type { AttemptResult, Job, Queue } from '../store/types.ts';
 import { createVirtualWorld } from '../testing/worlds.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter, compareBytes, equalBytes, text, utf8 } from './bytes.ts';
 import { PolderError } from './error.ts';
@@ -38,8 +38,8 @@ function readAll(reader: ByteReader, fields: readonly Field[]): unknown[] {
   return values;
 }
 
-test('bytes returned by take() are not affected by later writes', () => {
-  fc.assert(
+test('bytes returned by take() are not affected by later writes', async () => {
+  await fc.assert(
     fc.property(fc.nat(200), fc.array(bytes, { maxLength: 20 }), (capacity, messages) => {
       const writer = new ByteWriter(capacity);
       const results = messages.map((message) => {
@@ -67,8 +67,8 @@ function isRejected(read: () => unknown): boolean {
   }
 }
 
-test('everything that is written can be read, in order', () => {
-  fc.assert(
+test('everything that is written can be read, in order', async () => {
+  await fc.assert(
     fc.property(fc.array(field, { maxLength: 20 }), (fields) => {
       const values = readAll(new ByteReader(write(fields)), fields);
       expect(values).toEqual(fields.map(({ value }) => value));
@@ -76,8 +76,8 @@ test('everything that is written can be read, in order', () => {
   );
 });
 
-test('rejects a message that is truncated or has a trailing byte', () => {
-  fc.assert(
+test('rejects a message that is truncated or has a trailing byte', async () => {
+  await fc.assert(
     fc.property(fc.array(field, { minLength: 1, maxLength: 5 }), fc.nat(), (fields, cutOffset) => {
       const encoded = write(fields);
       const truncated = encoded.slice(0, cutOffset % encoded.length);
@@ -87,8 +87,8 @@ test('rejects a message that is truncated or has a trailing byte', () => {
   );
 });
 
-test('arbitrary bytes are either read or rejected with MalformedBytes', () => {
-  fc.assert(
+test('arbitrary bytes are either read or rejected with MalformedBytes', async () => {
+  await fc.assert(
     fc.property(bytes, fc.array(field, { maxLength: 8 }), (arbitraryBytes, fields) => {
       isRejected(() => readAll(new ByteReader(arbitraryBytes), fields));
     }),
@@ -132,8 +132,8 @@ test('results do not change when the reader’s buffer or the writer is reused',
   expect([...finishedBytes]).toEqual([1]);
 });
 
-test('compareBytes orders by unsigned bytes and sorts a prefix first', () => {
-  fc.assert(
+test('compareBytes orders by unsigned bytes and sorts a prefix first', async () => {
+  await fc.assert(
     fc.property(bytes, bytes, (a, b) => {
       const hex = (value: Uint8Array): string => [...value].map((byte) => byte.toString(16).padStart(2, '0')).join('');
       const expected = hex(a) < hex(b) ? -1 : hex(a) > hex(b) ? 1 : 0;
@@ -144,8 +144,8 @@ test('compareBytes orders by unsigned bytes and sorts a prefix first', () => {
   );
 });
 
-test('strings round-trip through UTF-8', () => {
-  fc.assert(
+test('strings round-trip through UTF-8', async () => {
+  await fc.assert(
     fc.property(wellFormedString, (value) => {
       expect(text(utf8(value))).toBe(value);
     }),

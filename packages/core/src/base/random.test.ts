@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { randomAt, scaleRandom } from './random.ts';
 
 const u32 = fc.nat(0xffffffff);
 
-test('randomAt() depends only on its arguments, not on earlier calls (D1)', () => {
-  fc.assert(
+test('randomAt() depends only on its arguments, not on earlier calls (D1)', async () => {
+  await fc.assert(
     fc.property(
       u32,
       u32,
@@ -69,8 +69,8 @@ test('the values of one stream are uniformly distributed', () => {
   for (const size of buckets) expect(Math.abs(size - 1000)).toBeLessThan(150);
 });
 
-test('scaleRandom() returns an integer below the bound, and reaches both ends of the range', () => {
-  fc.assert(
+test('scaleRandom() returns an integer below the bound, and reaches both ends of the range', async () => {
+  await fc.assert(
     fc.property(u32, fc.integer({ min: 1, max: 2 ** 21 }), (value, bound) => {
       const result = scaleRandom(value, bound);
       expect(Number.isInteger(result) && result >= 0 && result < bound).toBe(true);

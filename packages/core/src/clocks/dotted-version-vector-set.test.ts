@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { DottedVersionVectorSet, MAX_SIBLINGS_PER_ID } from './dotted-version-vector-set.ts';
@@ -79,8 +79,8 @@ function run(steps: readonly { type: string; processIndex: number; senderIndex: 
 }
 
 describe('dotted version vector sets', () => {
-  test('a set keeps exactly the values that are not superseded, like explicit causal histories (DV1)', () => {
-    fc.assert(
+  test('a set keeps exactly the values that are not superseded, like explicit causal histories (DV1)', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const { sets, models } = run(steps);
         sets.forEach((set, i) => {
@@ -104,13 +104,13 @@ describe('dotted version vector sets', () => {
     );
   });
 
-  test('sync() is idempotent, commutative and associative on encoded sets, and agrees with includes() (DV2)', () => {
+  test('sync() is idempotent, commutative and associative on encoded sets, and agrees with includes() (DV2)', async () => {
     const encode = (set: NumberSet): string => {
       const writer = new ByteWriter();
       set.write(writer, (value) => writer.varint(value));
       return writer.finish().join();
     };
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const [a, b, c] = run(steps).sets as [NumberSet, NumberSet, NumberSet];
         expect(encode(a.sync(a))).toBe(encode(a));
@@ -121,8 +121,8 @@ describe('dotted version vector sets', () => {
     );
   });
 
-  test('a set round-trips through its binary encoding (DV3)', () => {
-    fc.assert(
+  test('a set round-trips through its binary encoding (DV3)', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         for (const set of run(steps).sets) {
           const writer = new ByteWriter();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, compareBytes } from '../base/bytes.ts';
 import {
@@ -37,7 +37,7 @@ function encode(value: HybridTime): Uint8Array {
 }
 
 describe('the clock', () => {
-  test('accepted times increase, exceed the received time, and stay within the drift limit (HC1)', () => {
+  test('accepted times increase, exceed the received time, and stay within the drift limit (HC1)', async () => {
     const step = fc.oneof(
       fc.record({ type: fc.constant('send' as const), physicalMs: fc.nat(60) }),
       fc.record({
@@ -46,7 +46,7 @@ describe('the clock', () => {
         remote: fc.record({ physicalMs: fc.nat(90), logical: fc.oneof(fc.nat(3), fc.constant(MAX_LOGICAL)) }),
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), fc.nat(20), (steps, maxDriftMs) => {
         const clock = new HybridClock({ maxDriftMs });
         let rejections = 0;
@@ -138,8 +138,8 @@ describe('the clock', () => {
 });
 
 describe('the 64-bit form', () => {
-  test('packed times round-trip and preserve their order, both as integers and as bytes (HC5)', () => {
-    fc.assert(
+  test('packed times round-trip and preserve their order, both as integers and as bytes (HC5)', async () => {
+    await fc.assert(
       fc.property(time, time, (a, b) => {
         expect(unpackHybridTime(packHybridTime(a))).toEqual(a);
         expect(readHybridTime(new ByteReader(encode(a)))).toEqual(a);

@@ -1,16 +1,16 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { LamportClock } from './lamport-clock.ts';
 import { VectorClock } from './vector-clock.ts';
 
-test('if one event happens before another, it has a smaller timestamp (LC1)', () => {
+test('if one event happens before another, it has a smaller timestamp (LC1)', async () => {
   const step = fc.record({
     processIndex: fc.nat(2),
     senderIndex: fc.nat(2),
     type: fc.constantFrom('local', 'message'),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const lamport = [0, 1, 2].map(() => new LamportClock());
       const vector = [VectorClock.empty, VectorClock.empty, VectorClock.empty];

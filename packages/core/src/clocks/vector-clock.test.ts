@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteWriter } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
@@ -67,8 +67,8 @@ const clockTriple = fc
   .map((clocks) => clocks.map(([, built]) => built) as [VectorClock, VectorClock, VectorClock]);
 
 describe('compare', () => {
-  test('follows the definition, distinguishes equal from concurrent, and treats missing members as zero (VC1, C1, C2)', () => {
-    fc.assert(
+  test('follows the definition, distinguishes equal from concurrent, and treats missing members as zero (VC1, C1, C2)', async () => {
+    await fc.assert(
       fc.property(modelAndClock, modelAndClock, ([a, x], [b, y]) => {
         const expected = modelCompare(a, b);
         expect(x.compare(y)).toBe(expected);
@@ -95,9 +95,9 @@ describe('compare', () => {
     expect(encodeVectorClock(zero)).toEqual(encodeVectorClock(VectorClock.empty));
   });
 
-  test('is a partial order, and swapping the clocks mirrors the result (VC2)', () => {
+  test('is a partial order, and swapping the clocks mirrors the result (VC2)', async () => {
     const mirror = { before: 'after', after: 'before', equal: 'equal', concurrent: 'concurrent' } as const;
-    fc.assert(
+    await fc.assert(
       fc.property(clockTriple, ([x, y, z]) => {
         expect(x.compare(x)).toBe('equal');
         expect(y.compare(x)).toBe(mirror[x.compare(y)]);
@@ -109,8 +109,8 @@ describe('compare', () => {
 });
 
 describe('merge and tick', () => {
-  test('merge is the least upper bound: idempotent, commutative, associative and minimal (VC3)', () => {
-    fc.assert(
+  test('merge is the least upper bound: idempotent, commutative, associative and minimal (VC3)', async () => {
+    await fc.assert(
       fc.property(clockTriple, ([x, y, z]) => {
         const text = (value: VectorClock): string => value.toString();
         expect(text(x.merge(x))).toBe(text(x));
@@ -124,8 +124,8 @@ describe('merge and tick', () => {
     );
   });
 
-  test('tick() returns a later clock, and increments only the given member’s count (VC4)', () => {
-    fc.assert(
+  test('tick() returns a later clock, and increments only the given member’s count (VC4)', async () => {
+    await fc.assert(
       fc.property(modelAndClock, arbitraryId, ([counts, original], key) => {
         const ticked = original.tick(key);
         expect(original.compare(ticked)).toBe('before');
@@ -134,8 +134,8 @@ describe('merge and tick', () => {
     );
   });
 
-  test('no operation changes a clock (VC5)', () => {
-    fc.assert(
+  test('no operation changes a clock (VC5)', async () => {
+    await fc.assert(
       fc.property(modelAndClock, modelAndClock, arbitraryId, ([, x], [, y], key) => {
         const before = [x.toString(), y.toString()];
         x.tick(key);
@@ -174,8 +174,8 @@ describe('hostile and impossible input', () => {
     expect(({} as Record<string, unknown>)['10']).toBeUndefined();
   });
 
-  test('clocks round-trip, and equal clocks have equal bytes and equal text (VC6)', () => {
-    fc.assert(
+  test('clocks round-trip, and equal clocks have equal bytes and equal text (VC6)', async () => {
+    await fc.assert(
       fc.property(modelAndClock, modelAndClock, ([, x], [, y]) => {
         expect(decodeVectorClock(encodeVectorClock(x)).compare(x)).toBe('equal');
         expect(parseVectorClock(x.toString()).compare(x)).toBe('equal');
@@ -186,7 +186,7 @@ describe('hostile and impossible input', () => {
     );
   });
 
-  test('malformed bytes are rejected with a code (VC7)', () => {
+  test('malformed bytes are rejected with a code (VC7)', async () => {
     const encodePairs = (...pairs: [string, number][]): Uint8Array => {
       const writer = new ByteWriter();
       writer.varint(pairs.length);
@@ -206,7 +206,7 @@ describe('hostile and impossible input', () => {
     const oversized = new ByteWriter();
     oversized.varint(MAX_CLOCK_MEMBERS + 1);
     expect(catchErrorCode(() => decodeVectorClock(oversized.finish()))).toBe('ClockLimit');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (hostile) => {
         const code = catchErrorCode(() => decodeVectorClock(hostile));
         expect(['nothing thrown', 'MalformedBytes', 'MalformedClock', 'InvalidMemberId', 'ClockLimit']).toContain(code);
@@ -215,7 +215,7 @@ describe('hostile and impossible input', () => {
     );
   });
 
-  test('passing a known clock as a hint never changes the decoded result, even for hostile bytes (VC7)', () => {
+  test('passing a known clock as a hint never changes the decoded result, even for hostile bytes (VC7)', async () => {
     const decodeOrErrorCode = (bytes: Uint8Array, known?: VectorClock): string => {
       try {
         return decodeVectorClock(bytes, known).toString();
@@ -223,7 +223,7 @@ describe('hostile and impossible input', () => {
         return (error as PolderError).code;
       }
     };
-    fc.assert(
+    await fc.assert(
       fc.property(modelAndClock, modelAndClock, fc.nat(), fc.nat(255), ([, x], [, y], position, byte) => {
         const bytes = encodeVectorClock(x);
         expect(decodeOrErrorCode(bytes, y)).toBe(x.toString());

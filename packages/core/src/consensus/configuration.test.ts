@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   applyChanges,
@@ -87,9 +87,9 @@ describe('a membership change', () => {
     expect(configuration).toEqual(initialConfiguration([1, 2, 3]));
   });
 
-  it('random changes keep at least one voter, survive encoding, and need a majority of the old voters', () => {
+  it('random changes keep at least one voter, survive encoding, and need a majority of the old voters', async () => {
     const change = fc.record({ createChange: fc.constantFrom(add, promote, demote, remove), memberIndex: fc.nat(20) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(change, { minLength: 1, maxLength: 4 }), { maxLength: 12 }), (steps) => {
         let configuration = initialConfiguration([1, 2, 3]);
         for (const step of steps) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { SESSION_WINDOW, SessionTable } from './sessions.ts';
@@ -14,8 +14,8 @@ function serialize(table: SessionTable): Uint8Array {
 }
 
 describe('the session table', () => {
-  test('admits a proposal once, however often and in whatever order it arrives (R27, S1)', () => {
-    fc.assert(
+  test('admits a proposal once, however often and in whatever order it arrives (R27, S1)', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 20 }), { maxLength: 80 }), (arrivals) => {
         const table = new SessionTable();
         const seen = new Set<number>();
@@ -60,8 +60,8 @@ describe('the session table', () => {
     expect(table.admit(origin(SESSION_WINDOW))).toBe(true);
   });
 
-  test('serializes equal sets of proposals identically, and behaves the same after save and load (S6)', () => {
-    fc.assert(
+  test('serializes equal sets of proposals identically, and behaves the same after save and load (S6)', async () => {
+    await fc.assert(
       fc.property(fc.shuffledSubarray([1, 2, 3, 5, 6, 9], { minLength: 6 }), (order) => {
         const inOrderTable = new SessionTable();
         for (const sequence of [1, 2, 3, 5, 6, 9]) inOrderTable.admit(origin(sequence));

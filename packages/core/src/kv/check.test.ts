@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { checkKvRequest } from './check.ts';
@@ -11,7 +11,7 @@ const txn = (success: RequestOp[], failure: RequestOp[] = []): TxnRequest => ({
   failure,
 });
 
-it('the shortcut for writes that do not overlap gives the verdict of the full duplicate check', () => {
+it('the shortcut for writes that do not overlap gives the verdict of the full duplicate check', async () => {
   const key = fc.constantFrom('a', 'b', 'c', 'd', 'e', '\0').map(utf8);
   const write = fc.oneof(
     fc.record({ type: fc.constant('put'), key }),
@@ -21,7 +21,7 @@ it('the shortcut for writes that do not overlap gives the verdict of the full du
   const nested = fc.tuple(writes, writes).map(([success, failure]) => txn(success, failure));
   // Putting one key in both branches is a permitted overlap, which forces the full check.
   const put: RequestOp = { type: 'put', key: utf8('z') };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(write, nested), { maxLength: 4 }), (ops) => {
       expect(checkKvRequest(txn(ops))).toBe(checkKvRequest(txn([...ops, txn([put], [put])])));
     }),

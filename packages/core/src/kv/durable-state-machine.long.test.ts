@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteWriter, equalBytes, utf8 } from '../base/bytes.ts';
 import type { Entry } from '../consensus/replica.ts';
@@ -93,8 +93,8 @@ const steps = fc.array(
 );
 
 describe('a durable state machine', () => {
-  it('recovers its last checkpoint after a crash, then behaves like an in-memory machine (R29, T4, LE5)', () => {
-    fc.assert(
+  it('recovers its last checkpoint after a crash, then behaves like an in-memory machine (R29, T4, LE5)', async () => {
+    await fc.assert(
       fc.property(steps, (stepList) => {
         const storage = new MemoryStorage();
         let machine = open(storage);

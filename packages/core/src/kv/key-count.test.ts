@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
 import type { KeyRange } from './bounds.ts';
@@ -64,8 +64,8 @@ const steps = fc.record({
   revisionsAgo: fc.nat(10),
 });
 
-it('a count at a past revision equals a full scan, across compactions, restarts, snapshots and later writes', () => {
-  fc.assert(
+it('a count at a past revision equals a full scan, across compactions, restarts, snapshots and later writes', async () => {
+  await fc.assert(
     fc.property(fc.array(steps, { maxLength: 30, size: 'max' }), (stepList) => {
       let store = new VersionedStore();
       for (const { type, keys, range, revisionsAgo } of stepList) {

@@ -1,14 +1,14 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { text, utf8 } from '../base/bytes.ts';
 import { MemoryStore } from './memory-store.ts';
 
-it('finds and orders keys that share prefixes or are prefixes of each other, across chunks (K14)', () => {
+it('finds and orders keys that share prefixes or are prefixes of each other, across chunks (K14)', async () => {
   const name = fc
     .tuple(fc.constantFrom('q', 'queue/', 'queue/jobs/'), fc.string({ unit: fc.constantFrom('\0', 'u'), maxLength: 9 }))
     .map((parts) => parts.join(''));
   const names = (count: number) => fc.array(name, { minLength: count, maxLength: count });
-  fc.assert(
+  await fc.assert(
     fc.property(names(1_500), names(100), (stored, probes) => {
       const store = new MemoryStore<string>();
       for (const each of stored) store.put(utf8(each), each);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, compareBytes, equalBytes, text, utf8 } from '../base/bytes.ts';
 import { encodeKvRequest } from './codec.ts';
@@ -208,8 +208,8 @@ function checkRange(model: Model, subject: TestMachine, step: Extract<Step, { ty
 }
 
 describe('the store against a naive model of all versions', () => {
-  test('operations, reads at old revisions, compactions and reloads give the same results as the model (K1, K4, K5)', () => {
-    fc.assert(
+  test('operations, reads at old revisions, compactions and reloads give the same results as the model (K1, K4, K5)', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(1, NEAR_GENERATION_END),
         fc.array(steps, { minLength: 1, maxLength: 60, size: 'max' }),

@@ -1,5 +1,5 @@
 import { checkOrderedStore } from '@polder/test-support/ordered-store-conformance';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { MemoryEngine } from './memory-engine.ts';
@@ -55,17 +55,17 @@ const SUBJECTS: [string, () => Subject][] = [
 ];
 
 describe('an OrderedStore', () => {
-  it.each(SUBJECTS)('%s and its snapshots give the same results as a sorted array (T1)', (_, create) => {
+  it.each(SUBJECTS)('%s and its snapshots give the same results as a sorted array (T1)', async (_, create) => {
     const numbers = fc.array(fc.nat({ max: 0xffff }), { maxLength: 400, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(numbers, (list) => checkAgainstModel(create(), list)),
       { numRuns: 150 },
     );
   });
 
-  it('a MemoryStore with thousands of keys splits and merges its chunks without a visible effect (T1)', () => {
+  it('a MemoryStore with thousands of keys splits and merges its chunks without a visible effect (T1)', async () => {
     const numbers = fc.array(fc.nat({ max: 0xffff }), { minLength: 5_000, maxLength: 10_000, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(numbers, (list) => checkAgainstModel(createMemoryStore(), list)),
       { numRuns: 3 },
     );

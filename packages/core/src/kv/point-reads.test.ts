@@ -1,5 +1,5 @@
 /** Compares lookups of single keys with the general scan, over a wider range that holds no other key. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { encodeVersionUpgrade } from '../consensus/rules-version.ts';
@@ -31,8 +31,8 @@ const stringify = (result: unknown): string =>
     typeof value === 'bigint' || value instanceof Uint8Array ? String(value) : value,
   );
 
-it('a single key gives the results and the scanned bytes of a range scan (K24)', () => {
-  fc.assert(
+it('a single key gives the results and the scanned bytes of a range scan (K24)', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 15 }), (steps) => {
       // Both ends are explicit, because a request without a range end is exempt from counting its keys in advance.
       const [lookups, scans] = ['\0', '\0\0'].map((suffix) => {

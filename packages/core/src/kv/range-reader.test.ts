@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { text, utf8 } from '../base/bytes.ts';
 import { successor } from './bounds.ts';
@@ -78,8 +78,8 @@ const stepSizes = fc.record({
 });
 
 describe('a range that is read in steps', () => {
-  test('matches a single-step read, at every revision and with every option (K22)', () => {
-    fc.assert(
+  test('matches a single-step read, at every revision and with every option (K22)', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(1, NEAR_GENERATION_END),
         fc.array(writes, { minLength: 1, maxLength: 30, size: 'max' }),

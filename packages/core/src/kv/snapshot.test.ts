@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import type { SnapshotSource } from '../consensus/state-machine.ts';
@@ -83,7 +83,7 @@ describe('a snapshot of the key-value state', () => {
     expect(serialize(machine)).toEqual(originalState);
   });
 
-  it('is incomplete if it is truncated anywhere, and rejected if it is damaged (R17, K15)', () => {
+  it('is incomplete if it is truncated anywhere, and rejected if it is damaged (R17, K15)', async () => {
     const machine = new KvStateMachine();
     for (let i = 0; i < 8; i++) put(machine, `key ${i % 5}`, `${i}`);
     const bytes = readSnapshot(machine, 1_000);
@@ -92,7 +92,7 @@ describe('a snapshot of the key-value state', () => {
       stage.write(bytes.subarray(0, length));
       expect(stage.whole).toBe(false);
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(bytes.length - 1), fc.integer({ min: 1, max: 255 }), (offset, flip) => {
         const damaged = bytes.slice();
         damaged[offset] = (damaged[offset] as number) ^ flip;

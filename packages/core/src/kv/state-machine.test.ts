@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, compareBytes, utf8 } from '../base/bytes.ts';
 import type { Origin } from '../consensus/replica.ts';
@@ -91,7 +91,7 @@ describe('malformed input', () => {
     expect(serialize(machine)).toEqual(initialState);
   });
 
-  test('arbitrary bytes either decode to a request or throw MalformedBytes (K12)', () => {
+  test('arbitrary bytes either decode to a request or throw MalformedBytes (K12)', async () => {
     const sample = encodeKvRequest({
       type: 'txn',
       compare: [{ key: utf8('k'), target: 'value', result: 'less', value: utf8('v') }],
@@ -109,8 +109,8 @@ describe('malformed input', () => {
         expect(cause).toEqual(malformedError);
       }
     };
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), tryDecode));
-    fc.assert(
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 40 }), tryDecode));
+    await fc.assert(
       fc.property(fc.array(flip, { minLength: 1, maxLength: 3 }), fc.nat(sample.length), (flips, length) => {
         const bytes = sample.slice();
         for (const [offset, value] of flips) bytes[offset] = value;
@@ -169,9 +169,9 @@ test('a request round-trips through the codec, with defaults filled in and 64-bi
 });
 
 describe('the ordered store', () => {
-  test('scans in byte order in both directions, and counts ranges, after any puts and deletes (K14)', () => {
+  test('scans in byte order in both directions, and counts ranges, after any puts and deletes (K14)', async () => {
     const operation = fc.tuple(fc.boolean(), fc.nat(2000));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(operation, { minLength: 800, maxLength: 3000 }),
         fc.nat(2000),

@@ -1,5 +1,5 @@
 /** With a tiny `turnKeys`, every scan that exceeds it fails an assertion. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { text } from '../base/bytes.ts';
 import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
@@ -45,7 +45,7 @@ it('a causal read waits while the versions that a pull has covered become visibl
   expect(cluster.runAndGetOutcome(cluster.read(2, 'k29', 'causal'))).toBe('v');
 });
 
-it('pages from changing members list each key once, with all its siblings, whatever lies between (REG19)', () => {
+it('pages from changing members list each key once, with all its siblings, whatever lies between (REG19)', async () => {
   const keys = fc.array(fc.integer({ min: 0, max: 3 }), { maxLength: 30, size: 'max' });
   const reads = fc.constantFrom(['k', 'strong'], ['k', 'eventual'], ['s', 'causal']);
   const property = fc.property(keys, reads, fc.integer({ min: 1, max: 9 }), (counts, [prefix, level], limit) => {
@@ -81,5 +81,5 @@ it('pages from changing members list each key once, with all its siblings, whate
     }
     expect(found).toEqual(expected);
   });
-  fc.assert(property, { numRuns: 60 });
+  await fc.assert(property, { numRuns: 60 });
 });

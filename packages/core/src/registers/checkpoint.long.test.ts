@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import { DottedVersionVectorSet, VectorClock } from '../clocks/index.ts';
@@ -190,8 +190,8 @@ describe('a checkpoint of the registers', () => {
     sizeBytes: fc.constantFrom(1, 200, 1_000),
   });
 
-  it('restores the checkpointed state, and later records bring the store up to date (REG18, R29)', () => {
-    fc.assert(
+  it('restores the checkpointed state, and later records bring the store up to date (REG18, R29)', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.nat(1_000), { minLength: 10, maxLength: 40 }),
         fc.array(step, { minLength: 20, maxLength: 80 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import { ClockSkewMonitor } from './clock-skew-monitor.ts';
@@ -126,13 +126,13 @@ describe('the comparison of wall clocks', () => {
     expect(clockSkew.stateAt(timeAt(30_001))).toBe('trusted');
   });
 
-  it('never mistakes slow messages for clock skew (REG10)', () => {
+  it('never mistakes slow messages for clock skew (REG10)', async () => {
     const exchange = fc.record({
       outboundMs: fc.nat(30_000),
       returnMs: fc.nat(30_000),
       skewMs: fc.integer({ min: -500, max: 500 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(exchange, { minLength: 2, maxLength: 4 }), (exchanges) => {
         const clockSkew = new ClockSkewMonitor({ majority: 2, maxDriftMs: 500 });
         const timeAt = (ms: number) => ({ monotonicUs: ms * 1_000, wallMs: 1_000_000 + ms });

@@ -5,7 +5,7 @@
  * A *dot* is the unique ID of a write, and a *tag* is its timestamp. A read returns a causal *context*, which tells a
  * later write which siblings the client has seen. A *bucket* is a key prefix with its own settings.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MAX_PHYSICAL_MS } from '../clocks/hybrid-clock.ts';
 import { VectorClock } from '../clocks/index.ts';
@@ -73,13 +73,13 @@ describe('siblings', () => {
     expect(compareTags(writtenTag(cluster, second), writtenTag(cluster, first))).toBeGreaterThan(0);
   });
 
-  it('in any delivery order, members converge on the writes that no later writer had seen (REG15, G9)', () => {
+  it('in any delivery order, members converge on the writes that no later writer had seen (REG15, G9)', async () => {
     const step = fc.record({
       member: fc.integer({ min: 1, max: 3 }),
       action: fc.constantFrom('write', 'delete', 'read', 'deliver', 'deliver'),
       choice: fc.nat(1_000),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const cluster = createCluster({ limits: { siblings: 100 } });
         cluster.shouldDrop = (_, __, { type }) => type === 'delta' || type === 'repair';

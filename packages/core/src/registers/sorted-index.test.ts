@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { VectorClock } from '../clocks/index.ts';
@@ -11,7 +11,7 @@ import { Store } from './store.ts';
 describe('SortedIndex', () => {
   const RANKS = { none: () => 0, some: (key: number) => Math.floor(key / 700), all: (key: number) => key + 1 };
 
-  it.each(['none', 'some', 'all'] as const)('lists its items in order after any changes (ranks: %s)', (kind) => {
+  it.each(['none', 'some', 'all'] as const)('lists its items in order after any changes (ranks: %s)', async (kind) => {
     const rank = RANKS[kind];
     const step = fc.record({ isAdd: fc.boolean(), key: fc.nat(3_000), count: fc.nat(300), stride: fc.nat(7) });
     const property = fc.property(fc.array(step, { maxLength: 80, size: 'max' }), fc.nat(3_000), (steps, from) => {
@@ -30,7 +30,7 @@ describe('SortedIndex', () => {
       expect(index.find(rank(from), from)).toBe(model.has(from) ? from : NONE);
       expect([...index.from(rank(from), from, model.size)]).toEqual(sorted.filter((key) => key >= from));
     });
-    fc.assert(property, { numRuns: 60 });
+    await fc.assert(property, { numRuns: 60 });
   });
 
   it('lets a prefix scan stop at the first key outside the prefix (REG19)', () => {

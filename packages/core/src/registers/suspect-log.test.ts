@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { MS, RegistersCluster } from '../verification/protocols/registers/manual-cluster.ts';
 import { compareTags } from './version.ts';
@@ -127,7 +127,7 @@ it('a write is ordered after a lost one that the comparison has fetched, even if
   expect(compareTags(tagOf(cluster.write(2, 'y', 'new', 'eventual')), lostTag)).toBeGreaterThan(0);
 });
 
-it('a log that silently ends before a collected tombstone becomes suspect, and a whole log never does', () => {
+it('a log that silently ends before a collected tombstone becomes suspect, and a whole log never does', async () => {
   const write = fc.tuple(fc.constantFrom(1, 3), fc.constantFrom('a', 'b', 'k'), fc.constantFrom('new', null));
   const property = fc.property(fc.array(write, { maxLength: 4 }), fc.boolean(), (writes, isCut) => {
     const { cluster, read } = startCluster();
@@ -147,5 +147,5 @@ it('a log that silently ends before a collected tombstone becomes suspect, and a
     cluster.run(3 * SECOND);
     expect([...model.keys()].map((key) => read(2, key))).toEqual([...model.values()]);
   });
-  fc.assert(property, { numRuns: 20 });
+  await fc.assert(property, { numRuns: 20 });
 });

@@ -1,5 +1,5 @@
 /** Tests the breaker's state machine exhaustively on short paths, and on random long paths. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Verdict } from '../classify/classify.ts';
 import { type BreakerChange, BreakerCore, type BreakerRules, NO_PERMIT } from './breaker-core.ts';
@@ -143,8 +143,8 @@ describe('the breaker, explored exhaustively', () => {
 });
 
 describe('the breaker, on random paths', () => {
-  test('P8, P9, P11: keeps its invariants on long paths', () => {
-    fc.assert(
+  test('P8, P9, P11: keeps its invariants on long paths', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom(...STEPS), { maxLength: 200 }),
         fc.integer({ min: 1, max: 4 }),
@@ -158,8 +158,8 @@ describe('the breaker, on random paths', () => {
     );
   });
 
-  test('closes from any state once the target has recovered', () => {
-    fc.assert(
+  test('closes from any state once the target has recovered', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...STEPS), { maxLength: 100 }), (path) => {
         const explorer = new Explorer();
         for (const step of path) explorer.step(step);
@@ -174,8 +174,8 @@ describe('the breaker, on random paths', () => {
     );
   });
 
-  test('P12: shifting all times by a constant changes no decision', () => {
-    fc.assert(
+  test('P12: shifting all times by a constant changes no decision', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom(...STEPS), { maxLength: 100 }),
         fc.integer({ min: 0, max: 1e9 }),
@@ -193,8 +193,8 @@ describe('the breaker, on random paths', () => {
     );
   });
 
-  test('a breaker restored from any snapshot matches the original, except that half-open becomes open', () => {
-    fc.assert(
+  test('a breaker restored from any snapshot matches the original, except that half-open becomes open', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...STEPS), { maxLength: 60 }), (path) => {
         const original = new Explorer();
         for (const step of path) original.step(step);
@@ -216,8 +216,8 @@ describe('windows', () => {
     { maxLength: 200 },
   );
 
-  test('a count window of size n holds exactly the last n calls', () => {
-    fc.assert(
+  test('a count window of size n holds exactly the last n calls', async () => {
+    await fc.assert(
       fc.property(arbitraryCalls, fc.integer({ min: 1, max: 20 }), (calls, size) => {
         const window: Window = new CountWindow(size);
         for (const call of calls) window.record(0, call.failed, call.slow);
@@ -229,8 +229,8 @@ describe('windows', () => {
     );
   });
 
-  test('P5: a time window covers 90% to 100% of its length, and its counts are never negative', () => {
-    fc.assert(
+  test('P5: a time window covers 90% to 100% of its length, and its counts are never negative', async () => {
+    await fc.assert(
       fc.property(arbitraryCalls, (calls) => {
         const window: Window = new TimeWindow(100);
         let now = 0;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { isTransient } from '../classify/classify.ts';
@@ -41,10 +41,10 @@ describe('a rate limit', () => {
     expect(Math.max(...countsPerMinute)).toBe(15);
   });
 
-  test('never exceeds `permits` in any window, even after waiting calls are cancelled', () => {
+  test('never exceeds `permits` in any window, even after waiting calls are cancelled', async () => {
     const step = fc.record({ gapMs: fc.nat(5), cancelIndex: fc.nat(9) });
     const steps = fc.array(step, { minLength: 50, maxLength: 100 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 4 }), steps, (permits, generatedSteps) => {
         const core = new WindowLimitCore(permits, 10);
         let now = 0;

@@ -1,5 +1,5 @@
 /** Property tests of random pipelines with random work: calls settle, and no slot, timer or queue entry leaks. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { breaker } from '../breaker/breaker.ts';
 import { type Bulkhead, bulkhead } from '../bulkhead/bulkhead.ts';

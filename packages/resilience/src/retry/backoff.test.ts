@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { retry } from './retry.ts';
@@ -30,8 +30,8 @@ describe('P19, S13: backoff', () => {
   const growths: readonly BackoffGrowth[] = ['constant', 'linear', 'exponential'];
   const jitters: readonly Jitter[] = ['full', 'equal', 'decorrelated', 'none'];
 
-  test('delays stay within their bounds for every growth and jitter', () => {
-    fc.assert(
+  test('delays stay within their bounds for every growth and jitter', async () => {
+    await fc.assert(
       fc.property(
         fc.record({
           growth: fc.constantFrom(...growths),

@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Watermark } from './watermark.ts';
 
 const step = fc.record({ distance: fc.integer({ min: 1, max: 5 }), afterUs: fc.integer({ min: 20, max: 1_000 }) });
 
 describe('a watermark', () => {
-  it('knows when each position was first reached', () => {
-    fc.assert(
+  it('knows when each position was first reached', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const watermark = new Watermark();
         const expected = new Map<number, number>();

@@ -4,7 +4,7 @@ import { type DiskResult, utf8 } from '@polder/core/internal';
 import { type Change, OverlayStore, type ValueCodec } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { checkOrderedStore } from '@polder/test-support/ordered-store-conformance';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { open } from 'lmdb';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LmdbEngine } from './lmdb-engine.ts';

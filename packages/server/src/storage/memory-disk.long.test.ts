@@ -1,6 +1,6 @@
 import type { DiskOperation, DiskResult } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { FileDisk } from './disk/file-disk.ts';
 import { MemoryDisk } from './memory-disk.ts';

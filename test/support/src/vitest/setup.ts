@@ -1,6 +1,6 @@
 /** Runs before each test file. */
 import modules from 'node:module';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, afterEach, expect, TestRunner } from 'vitest';
 import { removeTemporaryDirectories } from '../directories.ts';
 import './empty-tables.ts';

@@ -3,7 +3,7 @@ import { generalRaft } from '@polder/core/protocols/internal';
 import type { CampaignReport, FoundViolation } from '@polder/core/simulation';
 import { emptyReport } from '@polder/core/simulation/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, expect, test } from 'vitest';
 import { mergeParts } from './merge.ts';
 import { type Part, parsePartFlag, resolvePart } from './part.ts';
@@ -15,8 +15,8 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-test('the parts (shards) of a campaign cover each of its seeds exactly once', () => {
-  fc.assert(
+test('the parts (shards) of a campaign cover each of its seeds exactly once', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 50 }), fc.integer({ min: 1, max: 40 }), fc.nat(200), (from, count, extra) => {
       const seeds = count + extra;
       const parts = Array.from({ length: count }, (_, i) => resolvePart({ index: i + 1, count }, { from, seeds }));

@@ -1,13 +1,13 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SeedLedger, type SeedRange } from './seed-ledger.ts';
 
 const expandRanges = (ranges: readonly SeedRange[]): number[] =>
   ranges.flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, i) => first + i));
 
-test('hands out each pending seed once, in order, in chunks of any size', () => {
+test('hands out each pending seed once, in order, in chunks of any size', async () => {
   const range = fc.tuple(fc.integer({ min: 1, max: 60 }), fc.integer({ min: 0, max: 9 }));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 20 }),
       fc.integer({ min: 0, max: 50 }),

@@ -26,9 +26,9 @@ export class WorkerThread {
   #hangDetection: Promise<void> = Promise.resolve();
 
   constructor() {
-    this.#worker = new Worker(workerEntry(), { execArgv: workerFlags(), workerData: this.#stepCounter });
+    this.#worker = new Worker(workerEntry(), { execArgv: [], workerData: this.#stepCounter });
     this.#worker.on('message', (message: FromWorker) => this.#onMessage(message));
-    this.#worker.on('error', (error) => this.#markEnded(threadError(`A worker thread failed: ${error.message}`)));
+    this.#worker.on('error', (error: Error) => this.#markEnded(threadError(`A worker thread failed: ${error.message}`)));
     this.#worker.on('exit', () => this.#markEnded(new Interrupted('the worker thread has ended')));
   }
 
@@ -117,12 +117,6 @@ export async function withThreads<T>(
 /** The worker's module, which is TypeScript in tests and JavaScript otherwise. */
 function workerEntry(): URL {
   return new URL(import.meta.url.endsWith('.ts') ? './worker.ts' : './worker.js', import.meta.url);
-}
-
-/** Scenarios may be TypeScript, which older releases of Node 22 support only with these flags. */
-function workerFlags(): string[] {
-  if (process.features.typescript) return [];
-  return ['--experimental-strip-types', '--disable-warning=ExperimentalWarning'];
 }
 
 function threadError(message: string): CommandError {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { cronTimetable } from './cron.ts';
 
@@ -66,7 +66,7 @@ function minutesAroundTransition(timeZone: string, year: number, transitionIndex
   }));
 }
 
-test('the due times of random patterns in random zones match a minute-by-minute oracle', () => {
+test('the due times of random patterns in random zones match a minute-by-minute oracle', async () => {
   const zones = fc.constantFrom(...Intl.supportedValuesOf('timeZone'));
   const cases = fc.record({
     timeZone: zones,
@@ -98,10 +98,10 @@ test('the due times of random patterns in random zones match a minute-by-minute 
       expect(actual, text).toEqual(times.map((ms) => dueMinutes.find((each) => each.ms > ms)?.ms));
     }
   });
-  fc.assert(property, { numRuns: 30, endOnFailure: true });
+  await fc.assert(property, { numRuns: 30, endOnFailure: true });
 });
 
-test('finds every due day of a random pattern in four whole years', () => {
+test('finds every due day of a random pattern in four whole years', async () => {
   const days = Array.from({ length: 4 * 365 + 1 }, (_, day) => new Date(Date.UTC(2027, 0, 1 + day)));
   const endMs = Date.UTC(2031, 0, 1);
   const fields = fc.tuple(arbitraryField(1, 31, 2), arbitraryField(1, 12, 2), arbitraryField(0, 6, 6));
@@ -121,5 +121,5 @@ test('finds every due day of a random pattern in four whole years', () => {
     const expected = days.map((date) => (dueDays[next] === date ? dueDays[next++] : dueDays[next])?.getTime() ?? endMs);
     expect(actual, text).toEqual(expected);
   });
-  fc.assert(property, { numRuns: 200, endOnFailure: true });
+  await fc.assert(property, { numRuns: 200, endOnFailure: true });
 });

@@ -1,5 +1,5 @@
 import { setImmediate as nextTick } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { TxnRequest, TxnResponse } from '../../generated/etcdserverpb/rpc.ts';
 import type { StoreRequest, StoreTxn } from '../../store/basic-store.ts';

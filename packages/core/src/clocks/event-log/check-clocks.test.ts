@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { VectorClock } from '../vector-clock.ts';
 import type { ClockProblem } from './check-clocks.ts';
@@ -43,9 +43,9 @@ function isValid(events: readonly LoggedEvent[]): boolean {
 }
 
 describe('clock validation', () => {
-  test('accepts the log of every real run, with its lines in any order (CL1)', () => {
-    fc.assert(
-      fc.property(randomRun, fc.infiniteStream(fc.nat()), ({ events }, randomSortKeys) => {
+  test('accepts the log of every real run, with its lines in any order (CL1)', async () => {
+    await fc.assert(
+      fc.property(randomRun, fc.iterator(fc.nat()), ({ events }, randomSortKeys) => {
         const shuffled = events
           .map((each) => ({ each, order: randomSortKeys.next().value as number }))
           .sort((a, b) => a.order - b.order);
@@ -54,14 +54,14 @@ describe('clock validation', () => {
     );
   });
 
-  test('accepts a log with one or two mutated clocks if and only if it breaks no rule (CL2, C4)', () => {
+  test('accepts a log with one or two mutated clocks if and only if it breaks no rule (CL2, C4)', async () => {
     const change = fc.record({
       eventChoice: fc.nat(),
       process: fc.constantFrom('a', '__proto__', '10', 'z'),
       count: fc.nat(6),
     });
     let malformedCount = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(randomRun, fc.array(change, { minLength: 1, maxLength: 2 }), (run, changes) => {
         const events = [...run.events];
         for (const { eventChoice, process, count } of changes) {
@@ -81,8 +81,8 @@ describe('clock validation', () => {
 });
 
 describe('diagnosis of the first bad line and its expected clock', () => {
-  test('an event missing from its own clock is reported, with the expected clock (CL3, C4)', () => {
-    fc.assert(
+  test('an event missing from its own clock is reported, with the expected clock (CL3, C4)', async () => {
+    await fc.assert(
       fc.property(randomRun, fc.nat(), (run, eventChoice) => {
         const events = [...run.events];
         const index = eventChoice % events.length;
@@ -99,8 +99,8 @@ describe('diagnosis of the first bad line and its expected clock', () => {
     );
   });
 
-  test('a too-low clock entry is blamed on its own event, not on later events that copied it (CL3, C4)', () => {
-    fc.assert(
+  test('a too-low clock entry is blamed on its own event, not on later events that copied it (CL3, C4)', async () => {
+    await fc.assert(
       fc.property(randomRun, fc.nat(), fc.nat(), (run, eventChoice, entryChoice) => {
         const events = [...run.events];
         const index = eventChoice % events.length;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ClockScanner } from './clock-scanner.ts';
 import { EventTable } from './event-table.ts';
@@ -23,8 +23,8 @@ const id = fc.oneof(
 );
 const clock = fc.dictionary(id, fc.nat(300), { maxKeys: 5, noNullPrototype: false });
 
-test('matches JSON.parse, regardless of whitespace and of previously scanned clocks (SC1)', () => {
-  fc.assert(
+test('matches JSON.parse, regardless of whitespace and of previously scanned clocks (SC1)', async () => {
+  await fc.assert(
     fc.property(fc.array(clock, { minLength: 1, maxLength: 4 }), fc.boolean(), (clocks, hasSpaces) => {
       const jsonClocks = clocks.map((each) =>
         hasSpaces ? JSON.stringify(each).replaceAll('":', '" : ') : JSON.stringify(each),
@@ -41,10 +41,10 @@ test('matches JSON.parse, regardless of whitespace and of previously scanned clo
   );
 });
 
-test('never accepts input that JSON.parse would reject or read differently (SC2)', () => {
+test('never accepts input that JSON.parse would reject or read differently (SC2)', async () => {
   const validJson = '{"ab": 12, "c":3}';
   expect(scan(validJson)).toEqual(Object.assign(Object.create(null), { ab: 12, c: 3 }));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.nat(validJson.length),
       fc.constantFrom('', '"', '0', '-', '.', ',', '{', '}', ':', '\\', ' ', 'e', '\n'),

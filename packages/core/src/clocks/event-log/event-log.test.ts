@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { directCauses, shortestChain } from './causal-chain.ts';
 import { inCausalOrder } from './causal-order.ts';
@@ -30,8 +30,8 @@ function expectSet(run: RandomRun, ranges: EventRanges, expected: readonly Event
 }
 
 describe('queries, compared with a brute-force causal order', () => {
-  test('an event happened before another if and only if it is in that event’s causal past (EL1, S11, C1)', () => {
-    fc.assert(
+  test('an event happened before another if and only if it is in that event’s causal past (EL1, S11, C1)', async () => {
+    await fc.assert(
       fc.property(randomRun, (run) => {
         for (const a of allEventIds(run)) {
           for (const b of allEventIds(run)) {
@@ -46,8 +46,8 @@ describe('queries, compared with a brute-force causal order', () => {
     );
   });
 
-  test('past, future and concurrent events, and their counts, match the causal order (EL2, S11)', () => {
-    fc.assert(
+  test('past, future and concurrent events, and their counts, match the causal order (EL2, S11)', async () => {
+    await fc.assert(
       fc.property(randomRun, (run) => {
         for (const event of allEventIds(run)) {
           const past = sortAscending(run.past[event] as ReadonlySet<EventId>);
@@ -64,8 +64,8 @@ describe('queries, compared with a brute-force causal order', () => {
     );
   });
 
-  test('direct causes are the messages that advanced the clock (EL3)', () => {
-    fc.assert(
+  test('direct causes are the messages that advanced the clock (EL3)', async () => {
+    await fc.assert(
       fc.property(randomRun, ({ log, predecessors, events }) => {
         events.forEach(({ process }, event) => {
           const messages = (predecessors[event] as EventId[]).filter((cause) => events[cause]?.process !== process);
@@ -75,8 +75,8 @@ describe('queries, compared with a brute-force causal order', () => {
     );
   });
 
-  test('shortestChain returns a shortest path of real causal edges (EL4)', () => {
-    fc.assert(
+  test('shortestChain returns a shortest path of real causal edges (EL4)', async () => {
+    await fc.assert(
       fc.property(randomRun, (run) => {
         for (const from of allEventIds(run)) {
           const distances = chainLengthsFrom(run, from);
@@ -94,8 +94,8 @@ describe('queries, compared with a brute-force causal order', () => {
     );
   });
 
-  test('findRaces lists each concurrent pair on the same key once, and countRaces agrees (EL5)', () => {
-    fc.assert(
+  test('findRaces lists each concurrent pair on the same key once, and countRaces agrees (EL5)', async () => {
+    await fc.assert(
       fc.property(randomRun, (run) => {
         const expected: string[] = [];
         for (const a of allEventIds(run)) {
@@ -118,8 +118,8 @@ describe('queries, compared with a brute-force causal order', () => {
   });
 });
 
-test('a log returns its events, and finds them by process and sequence (EL6)', () => {
-  fc.assert(
+test('a log returns its events, and finds them by process and sequence (EL6)', async () => {
+  await fc.assert(
     fc.property(randomRun, ({ log, events }) => {
       expect(log.size).toBe(events.length);
       events.forEach((event, id) => {

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { EventLog } from './event-log.ts';
 import { randomRun } from './random-run.test-support.ts';
 
-test('EL7 any subset of events keeps its clocks and its causal order, also after JSON and with repeats', () => {
-  fc.assert(
+test('EL7 any subset of events keeps its clocks and its causal order, also after JSON and with repeats', async () => {
+  await fc.assert(
     fc.property(randomRun, fc.array(fc.nat(), { maxLength: 20 }), ({ events, past }, picks) => {
       const ids = picks.map((pick) => pick % events.length);
       const received = JSON.parse(JSON.stringify(events));

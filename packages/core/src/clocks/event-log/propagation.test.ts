@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { PolderError } from '../../base/error.ts';
 import { VectorClock } from '../vector-clock.ts';
@@ -29,8 +29,8 @@ function catchErrorCode(action: () => unknown): string {
   }
 }
 
-test('an injected clock can be extracted, from a header and from baggage (PR1)', () => {
-  fc.assert(
+test('an injected clock can be extracted, from a header and from baggage (PR1)', async () => {
+  await fc.assert(
     fc.property(clock, fc.constantFrom('header' as const, 'baggage' as const), (sent, propagation) => {
       const headers: Record<string, string> = {};
       injectClock(sent, headers, propagation);
@@ -60,8 +60,8 @@ test('other baggage entries are preserved, and an older clock is replaced (PR3)'
   expect(extractClock(headers)?.toString()).toBe('{"a":2}');
 });
 
-test('the clock survives a relay that re-encodes the baggage and adds properties (PR4)', () => {
-  fc.assert(
+test('the clock survives a relay that re-encodes the baggage and adds properties (PR4)', async () => {
+  await fc.assert(
     fc.property(clock, (sent) => {
       const headers: Record<string, string> = {};
       injectClock(sent, headers, 'baggage');
@@ -80,7 +80,7 @@ test('extractClock returns null without a clock, accepts an empty clock, and joi
   expect(extractClock({ 'polder-clock': 'a:1', baggage: 'polder-clock=a:9' })?.toString()).toBe('{"a":1}');
 });
 
-test('a malformed header is rejected with an error code, never misparsed (PR6)', () => {
+test('a malformed header is rejected with an error code, never misparsed (PR6)', async () => {
   for (const malformedHeader of [
     'a',
     'a:',
@@ -113,7 +113,7 @@ test('a malformed header is rejected with an error code, never misparsed (PR6)',
   expect(
     catchErrorCode(() => extractClock({ baggage: `polder-clock=a:1,${'x'.repeat(MAX_CLOCK_HEADER_LENGTH)}` })),
   ).toBe('ClockLimit');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ maxLength: 60 }), (arbitraryHeader) => {
       const codes = ['nothing thrown', 'MalformedClock', 'ClockLimit', 'InvalidMemberId'];
       expect(codes).toContain(catchErrorCode(() => extractClock({ 'polder-clock': arbitraryHeader })));

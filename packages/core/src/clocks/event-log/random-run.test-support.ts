@@ -1,5 +1,5 @@
 /** Random runs of processes that exchange messages. The causal order is computed by brute force, without clocks. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { EventId, LoggedEvent } from './event.ts';
 import { buildEventLog, type EventLog } from './event-log.ts';
 import { EventRecorder } from './event-recorder.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
@@ -38,7 +38,7 @@ function catchErrorCode(action: () => unknown): string {
 }
 
 describe('Polder’s output', () => {
-  test('several traces round-trip with their kinds, keys and arbitrary text (SV1)', () => {
+  test('several traces round-trip with their kinds, keys and arbitrary text (SV1)', async () => {
     const trickyText = fc.constantFrom(
       '',
       '=== b ===',
@@ -61,7 +61,7 @@ describe('Polder’s output', () => {
       texts: fc.array(trickyText),
       keys: fc.array(fc.constantFrom(null, '-', '', 'a b', '%', '}', '\n')),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(trace, { minLength: 1, maxLength: 3 }), (traces) => {
         const written = traces.map(({ label: name, run, texts, keys }) => ({
           label: name,
@@ -77,8 +77,8 @@ describe('Polder’s output', () => {
     );
   });
 
-  test('the default format keeps processes and clocks, and flattens event text to one line (SV2)', () => {
-    fc.assert(
+  test('the default format keeps processes and clocks, and flattens event text to one line (SV2)', async () => {
+    await fc.assert(
       fc.property(randomRun, ({ events }) => {
         const written = events.map((event, i) => ({ ...event, text: i % 3 === 0 ? 'two\nlines' : event.text }));
         const [parsedTrace] = readLogs(writeShiViz([{ label: '', events: written }], 'default'));
@@ -188,8 +188,8 @@ describe('logs of other tools', () => {
   });
 });
 
-test('the concatenated files of several processes form one log, ignoring repeated headers (SV12)', () => {
-  fc.assert(
+test('the concatenated files of several processes form one log, ignoring repeated headers (SV12)', async () => {
+  await fc.assert(
     fc.property(randomRun, fc.constantFrom('polder' as const, 'default' as const), ({ events, log }, format) => {
       const files = log.processes.map((process) =>
         writeShiViz([{ label: '', events: events.filter((event) => event.process === process) }], format),
@@ -265,14 +265,14 @@ describe('malformed logs', () => {
     expect(readLogs(lines.slice(1).join(''))[0]?.log.processes.length).toBe(1024);
   });
 
-  test('a mutated file yields traces or an error code, and clock errors point to a real line (SV13)', () => {
+  test('a mutated file yields traces or an error code, and clock errors point to a real line (SV13)', async () => {
     const edit = fc.record({
       offset: fc.nat(),
       deleteCount: fc.nat(6),
       insertedText: fc.constantFrom('', '\n', '{', '}', '"', '0', '9', 'a', ' ', '=== x ===\n'),
     });
     const format = fc.constantFrom('polder' as const, 'default' as const);
-    fc.assert(
+    await fc.assert(
       fc.property(randomRun, format, fc.array(edit, { minLength: 1, maxLength: 4 }), ({ events }, logFormat, edits) => {
         let text = writeShiViz([{ label: '', events }], logFormat);
         for (const { offset, deleteCount, insertedText } of edits) {

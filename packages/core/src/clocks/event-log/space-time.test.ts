@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { LoggedEvent } from './event.ts';
 import { buildEventLog, type EventLog } from './event-log.ts';
@@ -20,8 +20,8 @@ function createExampleLog(text = 'asks'): EventLog {
   return result.log;
 }
 
-test('draws each event below all of its causes, and starts arrows at the sender’s row (ST1)', () => {
-  fc.assert(
+test('draws each event below all of its causes, and starts arrows at the sender’s row (ST1)', async () => {
+  await fc.assert(
     fc.property(randomRun, fc.nat(50), ({ log, events, past, predecessors }, limit) => {
       const { rows, leftOut, processes } = layOut(log, limit);
       expect(rows.length).toBe(Math.min(limit, events.length));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { utf8 } from '../../base/bytes.ts';
 import { encodeVersionUpgrade } from '../../consensus/rules-version.ts';
@@ -72,9 +72,9 @@ it.each<[string, (store: OpenStore) => unknown]>([
   expect(() => verify(store)).toThrow(corruptError);
 });
 
-it('cached reads match a store in memory across writes, views, forks and failed checkpoints', () => {
+it('cached reads match a store in memory across writes, views, forks and failed checkpoints', async () => {
   const step = fc.tuple(fc.constantFrom('put', 'delete', 'view', 'fork', 'done', 'error'), fc.nat(KEY_COUNT));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 30 }), (steps) => {
       const { store } = createStore();
       const model = new KvStateMachine();
@@ -104,9 +104,9 @@ it('cached reads match a store in memory across writes, views, forks and failed 
   );
 });
 
-it('counts and skips are right wherever a range begins and ends, and a count reads at most two buckets', () => {
+it('counts and skips are right wherever a range begins and ends, and a count reads at most two buckets', async () => {
   const { store, engine } = createStore();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(KEY_COUNT), fc.option(fc.nat(KEY_COUNT)), fc.nat(20), (start, end, skipped) => {
       const tree = store.checksummedEngine.tree('current');
       const to = end === null ? null : makeKey(end);

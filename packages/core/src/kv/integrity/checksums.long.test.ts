@@ -1,5 +1,5 @@
 import { crc32 as zlibCrc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, EMPTY_BYTES, equalBytes, utf8 } from '../../base/bytes.ts';
 import { crc32 } from '../../base/crc32c.ts';
@@ -119,8 +119,8 @@ describe('a store with checksums', () => {
   const intactStore = createFilledStore(4);
   const expected = QUERIES.map((query) => intactStore.machine.query(query));
 
-  it('returns correct results or CorruptStore after any bit flip, and its scrub finds the flip (I1 I2 I5)', () => {
-    fc.assert(
+  it('returns correct results or CorruptStore after any bit flip, and its scrub finds the flip (I1 I2 I5)', async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.nat(20_000), (arrayIndex, bit) => {
         const engine = copyEngine(intactStore);
         const arrays = storedArrays(engine);
@@ -132,8 +132,8 @@ describe('a store with checksums', () => {
     );
   });
 
-  it('detects a damaged key even when an in-memory index serves lookups of absent keys (I2)', () => {
-    fc.assert(
+  it('detects a damaged key even when an in-memory index serves lookups of absent keys (I2)', async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.nat(23), fc.array(fc.nat(400)), (arrayIndex, bit, indexingSteps) => {
         const store = open(copyEngine(intactStore));
         const model = open(copyEngine(intactStore));
@@ -227,9 +227,9 @@ describe('a store without checksums', () => {
     expect(store.checksummedEngine.state).toBe('none');
   });
 
-  it('keeps its data through a backfill with writes, scrubs, failed checkpoints and restarts (I4 I5)', () => {
+  it('keeps its data through a backfill with writes, scrubs, failed checkpoints and restarts (I4 I5)', async () => {
     const steps = fc.array(fc.tuple(fc.nat(9), fc.nat(90)), { maxLength: 150, size: 'max' });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (stepList) => {
         let store = createFilledStore(3);
         apply(store.machine, encodeVersionUpgrade(4));
@@ -268,8 +268,8 @@ describe('a store without checksums', () => {
   });
 });
 
-it('crc32 matches zlib’s CRC-32, so a storage engine may use either', () => {
-  fc.assert(
+it('crc32 matches zlib’s CRC-32, so a storage engine may use either', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 700, size: 'max' }), fc.nat(), (bytes, previousCrc) => {
       fc.pre(bytes.length > 0);
       expect(crc32(bytes, 0, bytes.length, previousCrc)).toBe(zlibCrc32(bytes, previousCrc));

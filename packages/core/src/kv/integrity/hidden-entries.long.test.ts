@@ -2,7 +2,7 @@
  * Tests the detection of corrupt pages that hide an entry or resurrect an older version. Per-entry checksums cannot
  * detect either case, because every visible entry is intact.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, encodeToBytes, utf8 } from '../../base/bytes.ts';
 import { encodeVersionUpgrade } from '../../consensus/rules-version.ts';
@@ -118,8 +118,8 @@ it('overwriting an outdated entry before the index is complete does not hide the
   expect(() => scrubAll(open(healedEngine))).toThrow(corruptError);
 });
 
-it('a snapshot detects an outdated entry, regardless of block boundaries and unflushed writes (I8)', () => {
-  fc.assert(
+it('a snapshot detects an outdated entry, regardless of block boundaries and unflushed writes (I8)', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(30), fc.constantFrom(-1, 1, 40_000))), (changes) => {
       const { machine } = open(createDamagedStore('outdated').engine);
       for (const [n, size] of changes) {
@@ -157,8 +157,8 @@ it('a short range read touches one index bucket, no matter how the tree has grow
   expect(engine.lookupCount).toBe(lookupCount + 1);
 });
 
-it('an intact store reports no damage across writes, snapshots, failed checkpoints and restarts (I8 I9)', () => {
-  fc.assert(
+it('an intact store reports no damage across writes, snapshots, failed checkpoints and restarts (I8 I9)', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(11), fc.nat(40)), { maxLength: 150, size: 'max' }), (steps) => {
       const engine = new MemoryEngine(() => undefined);
       const storage = Object.assign(new MemoryStorage(), { engine: () => engine });
@@ -207,9 +207,9 @@ it('a durable state machine indexes a small store before its first read (I9)', (
   expect(machine.damage).toEqual(corruptError);
 });
 
-it('the checksum table behaves like a list of pairs, even when hashes collide', () => {
+it('the checksum table behaves like a list of pairs, even when hashes collide', async () => {
   const step = fc.tuple(fc.boolean(), fc.constantFrom(1, 3), fc.integer({ min: -4, max: 4 }), fc.nat(2));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
       const table = new ChecksumTable();
       const model = new Map<string, number[]>();

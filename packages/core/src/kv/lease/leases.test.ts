@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, text, utf8 } from '../../base/bytes.ts';
 import { decodeKvRequest, encodeKvRequest } from '../codec.ts';
@@ -153,8 +153,8 @@ describe('a lease', () => {
   });
 });
 
-test('a signed 64-bit lease ID round-trips through the codec (K13)', () => {
-  fc.assert(
+test('a signed 64-bit lease ID round-trips through the codec (K13)', async () => {
+  await fc.assert(
     fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), fc.nat(), fc.boolean(), (id, integer, includeKeys) => {
       const requests: KvRequest[] = [
         { type: 'leaseGrant', id, ttlSeconds: integer },
@@ -184,8 +184,8 @@ const steps = fc.array(
   { maxLength: 60, size: 'max' },
 );
 
-test('leases and their keys match a reference model, even after a reload (LE2, LE5, K11)', () => {
-  fc.assert(
+test('leases and their keys match a reference model, even after a reload (LE2, LE5, K11)', async () => {
+  await fc.assert(
     fc.property(steps, (stepList) => {
       subject = new TestMachine();
       const leases = new Set<bigint>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { compareBytes, utf8 } from '../../base/bytes.ts';
 import { isWithin, type KeyRange } from '../bounds.ts';
@@ -9,9 +9,9 @@ const ranges: fc.Arbitrary<KeyRange> = fc
   .record({ from: keys, to: fc.option(keys) })
   .filter(({ from, to }) => to === null || compareBytes(from, to) < 0);
 
-it('the interval tree finds the same ranges as a linear scan (W9)', () => {
+it('the interval tree finds the same ranges as a linear scan (W9)', async () => {
   const steps = fc.array(fc.oneof(ranges, fc.nat(50)), { maxLength: 150, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.array(keys), (stepList, probeKeys) => {
       const tree = new WatchedRanges();
       const registeredRanges: WatchedRange[] = [];

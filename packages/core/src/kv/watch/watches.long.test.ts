@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { ByteReader, ByteWriter, compareBytes, text, utf8 } from '../../base/bytes.ts';
 import type { Entry } from '../../consensus/replica.ts';
@@ -495,8 +495,8 @@ interface OpenWatch {
   isEnded: boolean;
 }
 
-it('each watch gets every change of its keys once and in order, or a compaction notice (W1, W2, W3, W4, W5)', () => {
-  fc.assert(
+it('each watch gets every change of its keys once and in order, or a compaction notice (W1, W2, W3, W4, W5)', async () => {
+  await fc.assert(
     fc.property(steps, fc.constantFrom(0, 5, 100), (stepList, historySize) => {
       machine = new KvStateMachine();
       const model = new EventModel();

@@ -1,5 +1,5 @@
 import { seedCount } from '@polder/test-support/seeds';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   allInterleavings,
@@ -200,9 +200,9 @@ describe.each(MODELS)('%s (L1)', (model) => {
     expect(verdictCounts.invalid).toBeGreaterThan(500);
   });
 
-  test('the verdict matches brute force on random histories of up to seven operations', () => {
+  test('the verdict matches brute force on random histories of up to seven operations', async () => {
     const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(randomHistory(model, 7), (events) => expectAgreement(model, events, verdictCounts)),
       { seed: 7, numRuns: RANDOM_RUNS },
     );
@@ -210,11 +210,11 @@ describe.each(MODELS)('%s (L1)', (model) => {
     expect(verdictCounts.valid).toBeGreaterThan(RANDOM_RUNS / 20);
   });
 
-  test('the verdict matches brute force with a non-empty initial value', () => {
+  test('the verdict matches brute force with a non-empty initial value', async () => {
     const initialValue = INITIAL_VALUES[model];
     const reference = { ...getReferenceModel(model), initial: initialValue };
     const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(randomHistory(model, 6), (events) => {
         for (const initialOptions of [{ firstValue: initialValue }, { firstValues: new Map([['', initialValue]]) }]) {
           const verdict = checkLinearizable(events, { model, ...initialOptions });
@@ -233,12 +233,12 @@ describe.each(MODELS)('%s (L1)', (model) => {
     expect(Math.min(verdictCounts.valid, verdictCounts.invalid)).toBeGreaterThan(RANDOM_RUNS / 20);
   });
 
-  test('the best-first search matches brute force on the verdict and the violating operation', () => {
+  test('the best-first search matches brute force on the verdict and the violating operation', async () => {
     const modelWithHints = getModelByName(model);
     const { name, functions, partitioned, initial, identity, step, complaint } = modelWithHints;
     const modelWithoutHints: Model = { name, functions, partitioned, initial, identity, step, complaint };
     const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(
         randomHistory(model, 7),
         fc.constantFrom(modelWithHints, modelWithoutHints),
@@ -290,8 +290,8 @@ describe.each(MODELS)('%s (L1)', (model) => {
     expect(Math.min(verdictCounts.valid, verdictCounts.invalid)).toBeGreaterThan(0);
   });
 
-  test('the streaming checker matches brute force after each event of a random history (L6)', () => {
-    fc.assert(
+  test('the streaming checker matches brute force after each event of a random history (L6)', async () => {
+    await fc.assert(
       fc.property(randomHistory(model, 6), fc.boolean(), (events, hasManyOpenReads) => {
         // The checker uses one bit per in-flight operation. Forty reads that never return therefore push the other
         // operations into the second 32-bit word of its bitmasks.

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Explorer, explore } from './explorer.ts';
 import type { Model } from './model.ts';
@@ -59,8 +59,8 @@ function leadsToState(machine: Machine, actions: readonly number[], target: numb
 }
 
 describe('explore', () => {
-  it('finds the same states, transitions and depth as a naive walk, on random machines (E1, E2)', () => {
-    fc.assert(
+  it('finds the same states, transitions and depth as a naive walk, on random machines (E1, E2)', async () => {
+    await fc.assert(
       fc.property(machines, fc.boolean(), (machine, exact) => {
         const expectedDepths = naiveDepths({ ...machine, bad: -1 });
         const result = explore(toModel({ ...machine, bad: -1 }), { exact });
@@ -77,8 +77,8 @@ describe('explore', () => {
     );
   });
 
-  it('finds a violation if and only if a naive search does, with a shortest replayable path (E3, E4)', () => {
-    fc.assert(
+  it('finds a violation if and only if a naive search does, with a shortest replayable path (E3, E4)', async () => {
+    await fc.assert(
       fc.property(machines, (machine) => {
         const depth = naiveDepths(machine).get(machine.bad);
         const { violation, complete, stoppedBy } = explore(toModel(machine));
@@ -98,8 +98,8 @@ describe('explore', () => {
     );
   });
 
-  it('returns a shortest path to each goal (E5)', () => {
-    fc.assert(
+  it('returns a shortest path to each goal (E5)', async () => {
+    await fc.assert(
       fc.property(machines, (machine) => {
         const safeMachine = { ...machine, bad: -1 };
         const depth = naiveDepths(safeMachine).get(machine.goal);
@@ -196,9 +196,9 @@ function workersModel(
 }
 
 describe('symmetry reduction', () => {
-  it('keeps one state per equivalence class and finds the same verdict at the same depth, on random machines (E9)', () => {
+  it('keeps one state per equivalence class and finds the same verdict at the same depth, on random machines (E9)', async () => {
     const randomEdges = fc.array(fc.array(fc.nat(3), { maxLength: 2 }), { minLength: 4, maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(randomEdges, fc.nat(16), (edges, badSum) => {
         const [full, reduced] = [
           explore(workersModel(edges, badSum, false)),

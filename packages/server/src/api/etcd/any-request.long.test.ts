@@ -16,7 +16,7 @@ import { GrpcError } from '@polder/client/internal/grpc/status';
 import { ByteWriter, type DiskResult, equalBytes } from '@polder/core/internal';
 import { DurableKvStateMachine, encodeKvRequest, type KvRequest, type KvResult } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, expect, it } from 'vitest';
 import type { ProposeOptions } from '../../host/calls.ts';
 import { LmdbStorage } from '../../storage/lmdb-storage.ts';

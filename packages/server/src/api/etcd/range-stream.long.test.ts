@@ -2,7 +2,7 @@ import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/internal/grpc/client';
 import { GrpcCode } from '@polder/client/internal/grpc/status';
 import { assert, utf8 } from '@polder/core/internal';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import { type ClientListener, startClientListener } from '../http/listener.ts';

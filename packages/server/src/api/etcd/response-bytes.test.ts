@@ -6,7 +6,7 @@ import {
 } from '@polder/client/internal/generated/etcdserverpb/rpc';
 import { Event_EventType as EventType } from '@polder/client/internal/generated/mvccpb/kv';
 import type { KeyValue, WatchEvent } from '@polder/core/kv/internal';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ETCD_VERSION } from './errors.ts';
 import {
@@ -41,8 +41,8 @@ function wireHeader({ clusterId, memberId, revision, term }: HeaderFields) {
   return { clusterId, memberId, revision: BigInt(revision), raftTerm: BigInt(term) };
 }
 
-it('a put response matches the generated encoder’s output byte for byte', () => {
-  fc.assert(
+it('a put response matches the generated encoder’s output byte for byte', async () => {
+  await fc.assert(
     fc.property(header, fc.option(keyValue), (fields, prevKv) => {
       const response = { type: 'put', header: { revision: fields.revision }, prevKv } as const;
       const expected = PutResponse.encode(putToWire(response, wireHeader(fields))).finish();
@@ -51,8 +51,8 @@ it('a put response matches the generated encoder’s output byte for byte', () =
   );
 });
 
-it('a range response matches the generated encoder’s output byte for byte', () => {
-  fc.assert(
+it('a range response matches the generated encoder’s output byte for byte', async () => {
+  await fc.assert(
     fc.property(
       header,
       fc.array(keyValue, { maxLength: 5 }),
@@ -81,8 +81,8 @@ const event: fc.Arbitrary<WatchEvent> = fc.oneof(
   fc.record({ type: fc.constant('delete' as const), ...commonEventFields }),
 );
 
-it('watch events match the generated encoder’s output byte for byte', () => {
-  fc.assert(
+it('watch events match the generated encoder’s output byte for byte', async () => {
+  await fc.assert(
     fc.property(header, id, fc.boolean(), fc.array(event, { maxLength: 5 }), (fields, watchId, fragment, events) => {
       const response: WatchResponse = {
         ...WatchResponse.decode(new Uint8Array(0)),
@@ -102,8 +102,8 @@ it('watch events match the generated encoder’s output byte for byte', () => {
   );
 });
 
-it('the generated decoder accepts our encoding of a backup chunk', () => {
-  fc.assert(
+it('the generated decoder accepts our encoding of a backup chunk', async () => {
+  await fc.assert(
     fc.property(naturalNumber, fc.uint8Array({ minLength: 1, maxLength: 300 }), (remaining, blob) => {
       const bytes = Uint8Array.from([...encodeSnapshotResponsePrefix(remaining, blob.length), ...blob]);
       const expected = { header: undefined, remainingBytes: BigInt(remaining), blob, version: ETCD_VERSION };

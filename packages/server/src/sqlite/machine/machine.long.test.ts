@@ -8,7 +8,7 @@ import { basename, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { findUnsyncedAfter } from '@polder/test-support/written-files';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { interceptFiles } from '../../storage/fault-sweep/intercept.test-support.ts';
 import { numbersCte } from '../cluster.test-support.ts';

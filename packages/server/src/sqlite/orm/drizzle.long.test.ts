@@ -8,7 +8,7 @@ import { eq, gt, relations, sql, TransactionRollbackError } from 'drizzle-orm';
 import { type BaseSQLiteDatabase, blob, integer, numeric, real, sqliteTable, text } from 'drizzle-orm/sqlite-core';
 import { drizzle as proxy } from 'drizzle-orm/sqlite-proxy';
 import { migrate as migrateProxy } from 'drizzle-orm/sqlite-proxy/migrator';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { drizzle, migrate } from './drizzle.ts';
 import { captureOutcome, startMembers } from './members.test-support.ts';

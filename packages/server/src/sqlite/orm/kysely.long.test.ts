@@ -3,7 +3,7 @@ import { DatabaseSync, type SQLInputValue } from 'node:sqlite';
 import { setImmediate } from 'node:timers/promises';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers } from '@polder/test-support/in-process-cluster';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CamelCasePlugin, type Generated, Kysely, SqliteDialect, sql } from 'kysely';
 import { jsonArrayFrom } from 'kysely/helpers/sqlite';
 import { type Migration, type MigrationProvider, Migrator } from 'kysely/migration';

@@ -1,5 +1,5 @@
 import { DatabaseSync } from 'node:sqlite';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { isSelect, splitStatements } from './tokens.ts';
 
@@ -22,14 +22,14 @@ function openDatabase(): DatabaseSync {
   return database;
 }
 
-it('splits statements at the same boundaries as SQLite', () => {
+it('splits statements at the same boundaries as SQLite', async () => {
   const database = openDatabase();
   const property = fc.property(fc.array(fc.tuple(FILLER, fc.constantFrom(...STATEMENTS), FILLER)), (parts) => {
     const statements = splitStatements(parts.map((part) => part.join('')).join(';'));
     expect(statements).toHaveLength(parts.length);
     for (const text of statements) expect(database.prepare(text).sourceSQL).toBe(text);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 it.each(STATEMENTS)('isSelect is true exactly when SQLite runs the statement without writing: %s', (text) => {

@@ -1,6 +1,6 @@
 /** Checks that the simulated Redis gives the same replies as Debian's Redis, including types and error messages. */
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import {
   hasRealRedis,

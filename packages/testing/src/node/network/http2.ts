@@ -37,7 +37,7 @@ export function createHttp2Module(context: Context): Record<string, unknown> {
     return adaptSession(session, context);
   };
   const adaptServer = <Server extends http2.Http2Server | http2.Http2SecureServer>(server: Server): Server => {
-    (server as http2.Http2Server).prependListener('stream', (stream) =>
+    (server as http2.Http2Server).prependListener('stream', (stream: http2.ServerHttp2Stream) =>
       addDateHeader(withVirtualTimeout(stream, context), context),
     );
     (server as http2.Http2Server).prependListener('session', (session) => adaptSession(session, context));

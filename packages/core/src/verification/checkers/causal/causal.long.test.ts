@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { randomAt, scaleRandom } from '../../../base/random.ts';
 import {
@@ -122,9 +122,9 @@ function arbitraryHistories(length: number): fc.Arbitrary<RecordedOperation[]> {
 describe('compared with a brute-force checker', () => {
   test.each(MODELS)(
     '%s: bad-pattern detection agrees with a search of all causal orders',
-    (model) => {
+    async (model) => {
       const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
-      fc.assert(
+      await fc.assert(
         fc.property(arbitraryHistories(5), (history) => {
           const { result, violations } = checkCausal(history, { model });
           verdictCounts[result]++;

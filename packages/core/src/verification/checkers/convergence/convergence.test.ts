@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type OperationTuple, propertyOptions, sequentialHistory, TIMEOUT_MS } from '../recorded.test-support.ts';
 import { checkConvergence, checkReplicaStates } from './check.ts';
@@ -35,10 +35,10 @@ describe('final reads', () => {
 
   test(
     'the verdict matches a pairwise comparison of the last reads',
-    () => {
+    async () => {
       const step = fc.tuple(fc.nat(2), fc.boolean(), fc.nat(2), fc.nat(1));
       const verdictCounts = { valid: 0, invalid: 0, unknown: 0 };
-      fc.assert(
+      await fc.assert(
         fc.property(fc.array(step, { minLength: 1, maxLength: 10 }), (steps) => {
           const history = sequentialHistory(
             ...steps.map(

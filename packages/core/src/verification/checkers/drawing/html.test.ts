@@ -117,12 +117,12 @@ describe('drawHtml', () => {
     expect(attributes.filter((name) => !collectMarkupNames(drawHtml(DRAWING)).attributes.includes(name))).toEqual([]);
   });
 
-  it('stays well formed whatever the keys and values are', () => {
+  it('stays well formed whatever the keys and values are', async () => {
     const allowedMarkup = collectMarkupNames(drawHtml({ ...DRAWING, notes: ['a note'] }));
     const specialCharacters = fc.string({
       unit: fc.constantFrom('<', '>', '"', "'", '&', '/', ' ', 'g', '=', '\u202e', '`', '\n'),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(specialCharacters, specialCharacters), { minLength: 1, maxLength: 6 }), (pairs) => {
         const operations = sequentialOperations(pairs.length, (i) => ({
           key: pairs[i]?.[0] ?? '',

@@ -123,9 +123,9 @@ describe('drawText', () => {
     expect(Math.max(...lines.map(displayWidth))).toBeLessThanOrEqual(80);
   });
 
-  it('never exceeds widthColumns and draws one line per operation, for any keys and values', () => {
+  it('never exceeds widthColumns and draws one line per operation, for any keys and values', async () => {
     const arbitraryValue = fc.oneof(fc.string({ unit: 'grapheme' }), fc.jsonValue());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.string({ unit: 'binary' }), arbitraryValue), { maxLength: 20 }), (pairs) => {
         const operations = sequentialOperations(pairs.length, (i) => ({
           key: pairs[i]?.[0] ?? '',

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { utf8 } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
@@ -70,8 +70,8 @@ const ENCODINGS: Readonly<Record<string, (text: string) => Uint8Array | string>>
 const oneOf = <Value>(choices: Readonly<Record<string, Value>>): fc.Arbitrary<string> =>
   fc.constantFrom(...Object.keys(choices));
 
-test('a history parses the same in any layout, line ending and encoding (F1)', () => {
-  fc.assert(
+test('a history parses the same in any layout, line ending and encoding (F1)', async () => {
+  await fc.assert(
     fc.property(
       HISTORY,
       oneOf(LAYOUTS),
@@ -93,13 +93,13 @@ test('a history parses the same in any layout, line ending and encoding (F1)', (
   );
 });
 
-test('a randomly corrupted file either parses or throws MalformedHistory (F3)', () => {
+test('a randomly corrupted file either parses or throws MalformedHistory (F3)', async () => {
   const edit = fc.record({
     position: fc.nat(),
     deleteCount: fc.nat(5),
     insertion: fc.constantFrom('', '\n', '"', '{', ']', ':', '#', '\\', ' ', '0', '\r'),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(HISTORY, oneOf(LAYOUTS), fc.array(edit, { minLength: 1, maxLength: 3 }), (events, layout, edits) => {
       let text = (LAYOUTS[layout] as (events: readonly Event[]) => string)(events);
       for (const { position, deleteCount, insertion } of edits) {

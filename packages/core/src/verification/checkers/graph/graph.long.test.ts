@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { propertyOptions, TIMEOUT_MS } from '../recorded.test-support.ts';
 import { computeLevels, findComponents } from './components.ts';
@@ -109,8 +109,8 @@ describe('cycles', () => {
     ],
   ])(
     'the shortest cycle %s matches brute force',
-    (_, shape) => {
-      fc.assert(
+    async (_, shape) => {
+      await fc.assert(
         fc.property(graphs, ({ graph, edges }) => {
           const cycle = searchShortest(graph, shape);
           expect(cycle?.length ?? null).toBe(bruteForceShortest(edges, shape));
@@ -129,8 +129,8 @@ describe('cycles', () => {
 
   test(
     'two nodes share a component if and only if they can reach each other',
-    () => {
-      fc.assert(
+    async () => {
+      await fc.assert(
         fc.property(graphs, ({ graph, edges }) => {
           const findReachable = (from: number): Set<number> => {
             const seen = new Set<number>();
@@ -156,8 +156,8 @@ describe('cycles', () => {
 
   test(
     'an edge leads to a higher topological level, unless it is on or downstream of a cycle',
-    () => {
-      fc.assert(
+    async () => {
+      await fc.assert(
         fc.property(graphs, ({ graph, edges }) => {
           const levels = computeLevels(graph, SOLID | DASHED);
           for (const [from, to, edgeLabel] of edges) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
 import { encodeKvRequest } from '../../../kv/codec.ts';
@@ -207,8 +207,8 @@ function isLinearizable(events: readonly HistoryEvent[], length = events.length)
   return canLinearize(spans, new KvState(1));
 }
 
-test('KvState predicts the response of the real store to any request (V1)', () => {
-  fc.assert(
+test('KvState predicts the response of the real store to any request (V1)', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(request, nestedTxn), { maxLength: 12 }), (requests) => {
       const store = new Store();
       let state = new KvState(1);
@@ -230,8 +230,8 @@ test('KvState predicts the response of the real store to any request (V1)', () =
 describe('the verdict matches brute force (V2)', () => {
   const history = fc.tuple(fc.array(request, { minLength: 2, maxLength: 5 }), fc.nat(1_000_000));
 
-  test('accepts histories of concurrent clients with timeouts (D6)', () => {
-    fc.assert(
+  test('accepts histories of concurrent clients with timeouts (D6)', async () => {
+    await fc.assert(
       fc.property(history, ([requests, seed]) => {
         const events = generateHistory(createRandomInt(seed), requests, 3, 12);
         if (!events.some((event) => event.type === 'ok')) return;
@@ -242,9 +242,9 @@ describe('the verdict matches brute force (V2)', () => {
     );
   });
 
-  test('agrees on histories with an altered response, and reports the shortest invalid prefix', () => {
+  test('agrees on histories with an altered response, and reports the shortest invalid prefix', async () => {
     let invalidCount = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(history, fc.nat(100), fc.nat(100), ([requests, seed], victimChoice, mutationChoice) => {
         const events = generateHistory(createRandomInt(seed), requests, 3, 12);
         const completions = events.filter((event) => event.type === 'ok');
@@ -292,8 +292,8 @@ describe('checkKv on example histories (V3)', () => {
     [process, 'ok', 'range', { revision, kvs: value === null ? [] : [{ key: 'a', value, modRevision }] }],
   ];
 
-  test('a long history with indeterminate writes is valid, and invalid once a write is removed', () => {
-    const requests = fc.sample(request, { seed: 1, numRuns: 400 });
+  test('a long history with indeterminate writes is valid, and invalid once a write is removed', async () => {
+    const requests = await fc.sample(request, { seed: 1, numRuns: 400 });
     const events = generateHistory(createRandomInt(1), requests, 5, 3);
     expect(events.some((event) => event.type === 'info')).toBe(true);
     const verdict = checkKv(events);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { randomAt, scaleRandom } from '../../../base/random.ts';
 import { checkCausal } from '../causal/check.ts';
@@ -60,9 +60,9 @@ const historyArbitrary = fc.array(operationArbitrary, { minLength: 2, maxLength:
 describe('sequential consistency', () => {
   test(
     'the verdict matches brute force over all interleavings',
-    () => {
+    async () => {
       const counts = { valid: 0, invalid: 0, unknown: 0 };
-      fc.assert(
+      await fc.assert(
         fc.property(historyArbitrary, (history) => {
           const { result, violations, order } = checkSequential(history);
           counts[result]++;
@@ -114,8 +114,8 @@ describe('sequential consistency', () => {
 
   test(
     'a sequentially consistent history also satisfies the causal models CC, CCv and CM',
-    () => {
-      fc.assert(
+    async () => {
+      await fc.assert(
         fc.property(historyArbitrary, (history) => {
           if (checkSequential(history).result !== 'valid') return;
           for (const model of ['CC', 'CCv', 'CM'] as const)

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { checkCausal } from '../causal/check.ts';
 import {
@@ -117,9 +117,9 @@ const versionHistories = fc
 describe('session guarantees, compared with a reference checker', () => {
   test(
     'unique values: a set of guarantees holds if and only if some version order satisfies it',
-    () => {
+    async () => {
       const resultCounts = { valid: 0, invalid: 0, unknown: 0 };
-      fc.assert(
+      await fc.assert(
         fc.property(valueHistories, fc.subarray([...GUARANTEES], { minLength: 1 }), (history, guarantees) => {
           const { result, violations } = checkSessions(history, { guarantees });
           resultCounts[result]++;
@@ -139,8 +139,8 @@ describe('session guarantees, compared with a reference checker', () => {
 
   test(
     'versions: a guarantee is violated if and only if the versions contradict the order that it requires',
-    () => {
-      fc.assert(
+    async () => {
+      await fc.assert(
         fc.property(versionHistories, (history) => {
           const { result, violations } = checkSessions(history);
           const rank = ({ version }: VersionedOperation): number => version ?? -1;
@@ -170,10 +170,10 @@ describe('session guarantees, compared with a reference checker', () => {
 
 test(
   'a causally convergent history satisfies all four guarantees',
-  () => {
+  async () => {
     const resultCounts = { valid: 0, invalid: 0, unknown: 0 };
     const keys = fc.array(fc.nat(1), { minLength: 8, maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(valueHistories, keys, (singleKeyHistory, keyIndexes) => {
         const history = singleKeyHistory.map((operation, index) => ({
           ...operation,

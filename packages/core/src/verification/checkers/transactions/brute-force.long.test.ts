@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { propertyOptions, sequentialHistory, TIMEOUT_MS } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
@@ -63,9 +63,9 @@ function shuffle<Item>(items: readonly Item[], shuffleChoices: readonly number[]
 describe('transactions against brute force', () => {
   test(
     'serializability: the check is sound, and complete for fully observed histories',
-    () => {
+    async () => {
       const counts = { valid: 0, invalid: 0, unknown: 0 };
-      fc.assert(
+      await fc.assert(
         fc.property(listHistories, (history) => {
           const verdict = checkTransactions(history);
           counts[verdict.result]++;
@@ -83,9 +83,9 @@ describe('transactions against brute force', () => {
 
   test(
     'strict serializability: the check is sound, and complete for fully observed histories',
-    () => {
+    async () => {
       const counts = { valid: 0, invalid: 0, unknown: 0 };
-      fc.assert(
+      await fc.assert(
         fc.property(listHistories, (history) => {
           const verdict = checkTransactions(history, { model: 'strict-serializable' });
           counts[verdict.result]++;
@@ -212,9 +212,9 @@ describe('registers against brute force', () => {
 
   test.each([false, true])(
     'an invalid verdict is sound, and a missed anomaly comes with a caveat (strict: %s)',
-    (strict) => {
+    async (strict) => {
       const counts = { valid: 0, invalid: 0, unknown: 0, missed: 0 };
-      fc.assert(
+      await fc.assert(
         fc.property(registerHistories, (history) => {
           const model = strict ? 'strict-serializable' : 'serializable';
           const verdict = checkTransactions(history, { model });

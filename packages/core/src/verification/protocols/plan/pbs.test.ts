@@ -1,5 +1,5 @@
 /** Tests the staleness predictions against the paper "Probabilistically Bounded Staleness" (Bailis et al., 2012). */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { randomAt } from '../../../base/random.ts';
 import type { Latency } from '../../simulation/world/latency.ts';
@@ -46,8 +46,8 @@ describe('the closed-form probability of reading one of the last k versions', ()
     expect(withinVersions(threeReplicas, 10)).toBeCloseTo(0.983, 3);
   });
 
-  it('has a miss probability of zero if and only if R + W > N', () => {
-    fc.assert(
+  it('has a miss probability of zero if and only if R + W > N', async () => {
+    await fc.assert(
       fc.property(sizes, (quorumSizes) => {
         expect(missProbability(quorumSizes) === 0).toBe(quorumSizes.r + quorumSizes.w > quorumSizes.n);
         expect(missProbability(quorumSizes)).toBeLessThan(1);
@@ -55,8 +55,8 @@ describe('the closed-form probability of reading one of the last k versions', ()
     );
   });
 
-  it('grows with R, with W and with k', () => {
-    fc.assert(
+  it('grows with R, with W and with k', async () => {
+    await fc.assert(
       fc.property(sizes, fc.integer({ min: 1, max: 8 }), (quorumSizes, k) => {
         const probability = withinVersions(quorumSizes, k);
         expect(withinVersions(quorumSizes, k + 1)).toBeGreaterThanOrEqual(probability);
@@ -91,9 +91,9 @@ describe('the Monte Carlo simulation of the WARS (write, ack, read, response) la
     expect(trials.visibilityProbability(2, 1, 0)).toBeLessThan(1);
   });
 
-  it('visibility grows with time and quorum size; larger quorums also increase latency', () => {
+  it('visibility grows with time and quorum size; larger quorums also increase latency', async () => {
     const quorum = fc.integer({ min: 1, max: 2 });
-    fc.assert(
+    await fc.assert(
       fc.property(quorum, quorum, fc.nat(50_000), fc.nat(50_000), (r, w, us, extraUs) => {
         const visibleFraction = trials.visibilityProbability(r, w, us);
         expect(trials.visibilityProbability(r, w, us + extraUs)).toBeGreaterThanOrEqual(visibleFraction);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RecorderWorld } from '../participants/recorder.test-support.ts';
 import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
@@ -126,9 +126,9 @@ const SLOW_RESTART_FAULTS: { fault: Fault; afterUs: number }[] = [
 ];
 
 describe('faults', () => {
-  it('any fault can be applied at any time, even twice, to running, paused and crashed members', () => {
+  it('any fault can be applied at any time, even twice, to running, paused and crashed members', async () => {
     for (const [type, arbitrary] of Object.entries(ARBITRARY_BY_TYPE)) {
-      fc.assert(
+      await fc.assert(
         fc.property(arbitrary, fc.constantFrom('up', 'paused', 'down', 'starting'), (sampledFault, memberState) => {
           const world = new RecorderWorld(MEMBERS, 1, { mayStop: true });
           if (memberState !== 'starting') world.simulation.run(10 * MS);
@@ -148,7 +148,7 @@ describe('faults', () => {
     }
   });
 
-  it('any sequence of faults leaves every member recoverable and the run reproducible (S14)', () => {
+  it('any sequence of faults leaves every member recoverable and the run reproducible (S14)', async () => {
     const faultSequence = fc.array(fc.record({ fault, afterUs: fc.nat(20 * MS) }), { maxLength: 25 });
     const runWithFaults = (faults: readonly { readonly fault: Fault; readonly afterUs: number }[], seed: number) => {
       const world = new RecorderWorld(MEMBERS, seed, { mayStop: true });
@@ -168,7 +168,7 @@ describe('faults', () => {
       const answers = requestIds.map((id) => world.responses.get(id)?.completion);
       return { answers, hash: world.simulation.hash, states: world.simulation.status() };
     };
-    fc.assert(
+    await fc.assert(
       fc.property(faultSequence, fc.nat(1_000), (faults, seed) => {
         const firstResult = runWithFaults(faults, seed);
         expect(firstResult.answers).toEqual(['ok', 'ok', 'ok']);

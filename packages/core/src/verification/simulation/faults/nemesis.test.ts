@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createRecorderProtocol } from '../participants/recorder.test-support.ts';
 import { Simulation } from '../simulation.ts';
@@ -67,9 +67,9 @@ describe('the fault budget', () => {
     expect(defaultFaultBudget(3).driftPpm).toBe(500);
   });
 
-  it('is never exceeded, even in runs that damage several disks', () => {
+  it('is never exceeded, even in runs that damage several disks', async () => {
     let maxDamaged = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 7 }), fc.nat(100_000), (members, seed) => {
         const { simulation, injected } = createNemesis({ members, seed, swarm: false });
         simulation.run(3_000 * MS);

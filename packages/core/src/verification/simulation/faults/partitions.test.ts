@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { randomAt, scaleRandom } from '../../../base/random.ts';
 import type { PartitionShape } from './fault.ts';
@@ -62,8 +62,8 @@ function findGroups(cutLinks: Set<string>, ids: readonly number[]): string[] | n
 const seeds = fc.nat(1_000_000);
 
 describe('partitions', () => {
-  it('the shape "split" leaves two groups that cannot reach each other (S2)', () => {
-    fc.assert(
+  it('the shape "split" leaves two groups that cannot reach each other (S2)', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 2, max: 9 }), seeds, (members, seed) => {
         const cutLinks = getCutLinks('split', members, seed);
         expect(isSymmetric(cutLinks)).toBe(true);
@@ -72,8 +72,8 @@ describe('partitions', () => {
     );
   });
 
-  it('the shape "isolate" cuts off the leader, or a random member if there is no leader', () => {
-    fc.assert(
+  it('the shape "isolate" cuts off the leader, or a random member if there is no leader', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 2, max: 9 }), fc.nat(9), seeds, (members, leaderPick, seed) => {
         const leader = leaderPick % (members + 1);
         const cutLinks = getCutLinks('isolate', members, seed, leader);
@@ -86,9 +86,9 @@ describe('partitions', () => {
     );
   });
 
-  it('the shape "one-way" cuts only a member’s outgoing links, to one peer or to all', () => {
+  it('the shape "one-way" cuts only a member’s outgoing links, to one peer or to all', async () => {
     const cutLinkCounts = new Set<number>();
-    fc.assert(
+    await fc.assert(
       fc.property(seeds, (seed) => {
         const cutLinks = getCutLinks('one-way', 5, seed);
         cutLinkCounts.add(cutLinks.size);
@@ -100,8 +100,8 @@ describe('partitions', () => {
     expect([...cutLinkCounts].sort()).toEqual([1, 4]);
   });
 
-  it('the shape "bridge" leaves two groups and one member that reaches both', () => {
-    fc.assert(
+  it('the shape "bridge" leaves two groups and one member that reaches both', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 3, max: 9 }), seeds, (members, seed) => {
         const cutLinks = getCutLinks('bridge', members, seed);
         expect(isSymmetric(cutLinks)).toBe(true);
@@ -116,8 +116,8 @@ describe('partitions', () => {
     );
   });
 
-  it('the shape "ring" connects each member only to its two neighbours, in a single cycle', () => {
-    fc.assert(
+  it('the shape "ring" connects each member only to its two neighbours, in a single cycle', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 4, max: 9 }), seeds, (members, seed) => {
         const cutLinks = getCutLinks('ring', members, seed);
         expect(isSymmetric(cutLinks)).toBe(true);

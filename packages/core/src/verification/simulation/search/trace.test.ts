@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatTrace, parseTrace, type Trace } from './trace.ts';
 
@@ -65,8 +65,8 @@ const trace: fc.Arbitrary<Trace> = fc.record({
 });
 
 describe('a trace', () => {
-  it('survives a round trip through its text format', () => {
-    fc.assert(
+  it('survives a round trip through its text format', async () => {
+    await fc.assert(
       fc.property(trace, (generatedTrace) => {
         expect(parseTrace(formatTrace(generatedTrace))).toEqual(generatedTrace);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { randomAt } from '../../../base/random.ts';
 import { generalRaft } from '../../protocols/raft/searches.ts';
@@ -16,14 +16,14 @@ afterEach(() => vi.restoreAllMocks());
 describe('logarithms and exponentials computed without Math.log and Math.exp', () => {
   const uint32 = fc.integer({ min: 0, max: 0xffffffff });
 
-  it('the logarithm and the exponential have a relative error below 1e-8', () => {
-    fc.assert(
+  it('the logarithm and the exponential have a relative error below 1e-8', async () => {
+    await fc.assert(
       fc.property(uint32, (randomBits) => {
         const exact = -Math.log((randomBits + 1) / 0x100000000);
         expect(Math.abs(negativeLog(randomBits) - exact)).toBeLessThanOrEqual(1e-8 * Math.max(1, exact));
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.double({ min: 0, max: 40, noNaN: true }), (x) => {
         expect(Math.abs(exponential(x) / Math.exp(x) - 1)).toBeLessThan(1e-8);
       }),
@@ -135,7 +135,7 @@ describe('latencies', () => {
     }
   });
 
-  it('latencies depend only on the random number, and are whole microseconds', () => {
+  it('latencies depend only on the random number, and are whole microseconds', async () => {
     const latency = fc.oneof(
       fc.record({ type: fc.constant('exponential' as const), minUs: fc.nat(1_000), meanUs: fc.nat(1_000_000) }),
       fc.record({
@@ -144,7 +144,7 @@ describe('latencies', () => {
         alphaThousandths: fc.integer({ min: 500, max: 9_000 }),
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(latency, fc.integer({ min: 0, max: 0xffffffff }), (distribution, randomBits) => {
         const us = sampleUs(distribution, 1, 2, randomBits);
         expect(Number.isSafeInteger(us) && us >= distribution.minUs).toBe(true);

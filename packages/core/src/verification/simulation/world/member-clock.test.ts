@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { MAX_DRIFT_PPM, MemberClock } from './member-clock.ts';
@@ -42,8 +42,8 @@ describe("a member's clock", () => {
     expect(clock.monotonicUs(20 * SECOND_US)).toBe(20 * SECOND_US);
   });
 
-  it('never runs backward, however its drift changes', () => {
-    fc.assert(
+  it('never runs backward, however its drift changes', async () => {
+    await fc.assert(
       fc.property(changesArbitrary, fc.nat(SECOND_US), (driftChanges, laterUs) => {
         const clock = new MemberClock();
         let [nowUs, clockUs] = [0, 0];
@@ -58,8 +58,8 @@ describe("a member's clock", () => {
     );
   });
 
-  it('computes the earliest time at which it will show a given value', () => {
-    fc.assert(
+  it('computes the earliest time at which it will show a given value', async () => {
+    await fc.assert(
       fc.property(changesArbitrary, fc.nat(100 * SECOND_US), (driftChanges, aheadUs) => {
         const { clock, nowUs } = applyChanges(driftChanges);
         const localUs = clock.monotonicUs(nowUs) + aheadUs;
@@ -81,8 +81,8 @@ describe("a member's clock", () => {
     expect(clock.monotonicUs(SECOND_US)).toBe(SECOND_US);
   });
 
-  it('is restored from its saved bytes', () => {
-    fc.assert(
+  it('is restored from its saved bytes', async () => {
+    await fc.assert(
       fc.property(
         changesArbitrary,
         fc.integer({ min: -100_000, max: 100_000 }),

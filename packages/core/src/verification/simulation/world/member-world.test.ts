@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../../../base/bytes.ts';
 import { EventQueue } from './event-queue.ts';
@@ -51,9 +51,9 @@ describe("a member's wake-up", () => {
     expect(harness.wakeTimesUs).toEqual([atUs]);
   });
 
-  it('fires once, as soon as the clock reaches the requested time, even if the drift changes', () => {
+  it('fires once, as soon as the clock reaches the requested time, even if the drift changes', async () => {
     const changes = fc.array(fc.record({ afterUs: fc.nat(300_000), driftPpm: ppm }), { maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(changes, fc.integer({ min: 1, max: 1_000_000 }), (driftChanges, wakeAtUs) => {
         const harness = new Harness();
         const { clock } = harness.world;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../../../base/bytes.ts';
 import { EventQueue } from './event-queue.ts';
@@ -122,8 +122,8 @@ describe('a frame in flight', () => {
 });
 
 describe('a damaged frame', () => {
-  it('is detected by the transport’s checksum, whichever bit has flipped', () => {
-    fc.assert(
+  it('is detected by the transport’s checksum, whichever bit has flipped', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), fc.nat(0xffffffff), (frame, randomBits) => {
         expect(damageFrame(frame, randomBits)).toBeNull();
       }),

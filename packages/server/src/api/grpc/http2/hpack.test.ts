@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ErrorCode } from './frames.ts';
 import { encodeHeaders, HeaderDecoder, MAX_HEADER_LIST_BYTES } from './hpack.ts';
@@ -34,12 +34,12 @@ test('decodes the examples of RFC 7541 (C.3, C.4), with and without Huffman codi
   }
 });
 
-test('headers survive an encode and decode round trip', () => {
+test('headers survive an encode and decode round trip', async () => {
   const headers = fc.dictionary(
     fc.stringMatching(/^x-[a-z-]{1,200}$/),
     fc.string({ unit: 'grapheme-ascii', maxLength: 400 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(headers, (fields) => {
       expect(decodeOrThrow(new HeaderDecoder(), encodeHeaders(fields))).toEqual({ ...fields });
     }),

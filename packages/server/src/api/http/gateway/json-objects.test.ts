@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JsonSplitter } from './json-objects.ts';
 
@@ -14,10 +14,10 @@ const getSplitError = (text: string, maxBytes = 100): unknown => {
 };
 
 describe('a stream of JSON objects', () => {
-  it('is split at object boundaries, regardless of content and chunk size', () => {
+  it('is split at object boundaries, regardless of content and chunk size', async () => {
     const text = fc.oneof(fc.string({ unit: 'grapheme' }), fc.constantFrom('"', '\\', '}', '{"', '\\"{'));
     const objects = fc.array(fc.dictionary(text, fc.oneof(text, fc.dictionary(text, text)), { maxKeys: 3 }));
-    fc.assert(
+    await fc.assert(
       fc.property(
         objects,
         fc.constantFrom('', ' ', '\r\n'),

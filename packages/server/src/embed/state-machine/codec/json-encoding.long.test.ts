@@ -1,5 +1,5 @@
 import { concatBytes, text } from '@polder/core/internal';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeAll } from './codec.ts';
 import { JsonDecoding } from './json-decoding.ts';
@@ -23,8 +23,8 @@ const values = fc.jsonValue({
 });
 
 describe('incremental JSON', () => {
-  it('produces the same bytes as JSON.stringify and the same values as JSON.parse', () => {
-    fc.assert(
+  it('produces the same bytes as JSON.stringify and the same values as JSON.parse', async () => {
+    await fc.assert(
       fc.property(values, sizes, sizes, sizes, (value, partLength, partBytes, chunkBytes) => {
         const expected = JSON.stringify(value);
         expect(text(encode(value, partLength))).toBe(expected);

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { LEGACY_FILE, restoreFromChunks } from '../../machine/snapshot-stream.ts';
 import { LegacyDatabase } from './legacy-database.ts';
