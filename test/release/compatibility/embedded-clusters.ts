@@ -12,7 +12,7 @@ import {
   startReplicated,
   startReplicatedOnDisk,
 } from '@polder/server';
-import { type ReplicatedSqlite, replicatedSqlite } from '@polder/server/sqlite';
+import { type Migration, type ReplicatedSqlite, replicatedSqlite } from '@polder/server/sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { abbreviate } from './expected.ts';
 import { type Members, PATIENT, startAll, TIMING } from './members.ts';
@@ -128,4 +128,15 @@ export function migrateFiles(db: ReplicatedSqlite, files: Readonly<Record<string
     writeFileSync(join(folder, name), contents);
   }
   return db.migrateFolder(folder, PATIENT);
+}
+
+/** Migrates with a list of functions, each of which adds its name to the table `runs`. */
+export function migrateFunctions(db: ReplicatedSqlite, names: readonly string[]): Promise<void> {
+  const functions = names.map(
+    (name): Migration => ({
+      name,
+      run: async (execute) => void (await execute('insert into runs values (?)', [name])),
+    }),
+  );
+  return db.migrate([{ name: 'runs', sql: 'create table runs (name text)' }, ...functions], PATIENT);
 }

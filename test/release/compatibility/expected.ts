@@ -97,6 +97,12 @@ export interface ExpectedQueues extends StoreSetup {
   readonly queues: Readonly<Record<string, ExpectedQueue>>;
 }
 
+/** The jobs of the queue `orders` have finished their step `charge`. The job `failed` is dead-lettered. */
+export interface ExpectedJobSteps extends StoreSetup {
+  /** The step's result, by the job's id. */
+  readonly receipts: Readonly<Record<string, string>>;
+}
+
 /** Uses V8's format, because JSON cannot hold every state. */
 export const encodeState = (state: unknown): string => serialize(state).toString('base64');
 export const decodeState = (text: string): unknown => deserialize(Buffer.from(text, 'base64'));
@@ -121,4 +127,9 @@ export interface ExpectedMigrationFolder {
   readonly files: Readonly<Record<string, string>>;
   /** The rows of the table `steps`, to which each migration adds its number. */
   readonly steps: readonly string[];
+}
+
+export interface ExpectedMigrationList {
+  /** The functions that `migrateFunctions` has applied. */
+  readonly names: readonly string[];
 }

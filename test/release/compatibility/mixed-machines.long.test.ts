@@ -9,7 +9,7 @@ import { buildRelease, isInHistory, LATEST_RELEASE } from '@polder/test-support/
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { PATIENT } from './members.ts';
 
-/** Its `restore` converts the dates, as the latest release requires. */
+/** Its `restore` converts the dates, because PBFT transfers them as text. */
 class Coupons {
   ends = new Map<number, Date>();
   apply(atMs: number) {
@@ -55,27 +55,23 @@ const readEnds = (member: Pick<current.Replicated<number, unknown, Map<number, D
   member.read((ends) => [...ends.values()], PATIENT);
 
 describe.runIf(isInHistory(LATEST_RELEASE))('beside the latest release', () => {
-  test('a snapshot with a date waits for the last upgrade, and then keeps that release out', async () => {
+  test('both versions agree on a state with dates, and each opens the snapshot of the other', async () => {
     const { released, start, log } = await setUp(3, () => ({ snapshots: { keepEntries: 1 } }));
     const [first, second, old] = await Promise.all([start(current, 'm1'), start(current, 'm2'), start(released, 'm3')]);
     await (await first.session()).propose(1, PATIENT);
-    await expect(first.snapshot()).rejects.toMatchObject({ code: 'SnapshotPostponed' });
     // A comparison of the states follows each command, in an entry of its own.
     const { appliedIndex } = old.status();
     await (await old.session()).propose(2, PATIENT);
     await expect.poll(() => old.status().appliedIndex).toBeGreaterThan(appliedIndex + 2);
-    await old.snapshot();
-    await old.close();
-
-    const upgraded = await start(current, 'm3');
-    expect(await readEnds(upgraded)).toEqual([new Date(1), new Date(2)]);
-    for (const member of [first, second]) await vi.waitFor(() => member.snapshot(), 60_000);
-    await upgraded.close();
+    for (const [member, otherVersion] of [
+      [old, current],
+      [second, released],
+    ] as const) {
+      await member.snapshot(PATIENT);
+      await member.close();
+      expect(await readEnds(await start(otherVersion, member.name))).toEqual([new Date(1), new Date(2)]);
+    }
     expect(log.join()).not.toContain('diverged');
-
-    await start(released, 'm3').catch(() => undefined);
-    await expect.poll(() => log.join()).toContain('Member 3 cannot read the dates');
-    expect(await readEnds(first)).toEqual([new Date(1), new Date(2)]);
   });
 
   test('PBFT agrees on results and checkpoints, and transfers a state with dates to that release', async () => {

@@ -14,14 +14,17 @@ import {
   createCommand,
   type MachineName,
   migrateFiles,
+  migrateFunctions,
   readRows,
   startMachine,
   startSqlite,
 } from './embedded-clusters.ts';
 import {
   type ExpectedCompaction,
+  type ExpectedJobSteps,
   type ExpectedMachine,
   type ExpectedMigrationFolder,
+  type ExpectedMigrationList,
   type ExpectedQueues,
   type ExpectedRegisters,
   type ExpectedSessions,
@@ -44,7 +47,7 @@ const REGISTERS = { buckets: [{ prefix: 'carts/', admits: 'siblings' }] } as con
 /** The log keeps so few entries that the rest of the store can only come from its file. */
 const SHORT_LOG = { sizes: { snapshotEntries: 5, trailingEntries: 1 } };
 /** The release's command, because `write-part.ts` redirects the package. */
-const POLDER = fileURLToPath(new URL('../../cli/bin/polder.js', import.meta.resolve('@polder/server')));
+const POLDER = fileURLToPath(new URL('../../cli/bin/polder.js', import.meta.resolve('@polder/client')));
 
 async function saveBackup({ clientUrl }: Member, directory: string, login?: StoreSetup['login']): Promise<void> {
   const { host } = new URL(`${clientUrl}`);
@@ -125,6 +128,10 @@ async function writeSessions(directory: string): Promise<ExpectedSessions> {
   const live = { saved: createSession('ann'), 'escaped/ïd': createSession('bob') };
   const loggedOut = { destroyed: createSession('cem') };
   for (const [id, data] of Object.entries({ ...live, ...loggedOut })) await sessions.set(id, data);
+  // A nested object that a later save adds is recorded in `assignments`.
+  const nested = { ...createSession('eve'), cart: { tulips: 2 } };
+  await sessions.set('nested', createSession('eve'));
+  await sessions.set('nested', nested);
   // This save expires, so the session survives only through its touch and the copy that the touch writes.
   const touched = createSession('dee');
   await new RegisterStore(store.registers, { ...options, ttl: 5 }).set('touched', touched);
@@ -134,7 +141,7 @@ async function writeSessions(directory: string): Promise<ExpectedSessions> {
   await members[2]?.close();
   await sessions.destroy('destroyed');
   await saveBackup(members[0], directory);
-  return { ...setup, live: { ...live, touched }, loggedOut };
+  return { ...setup, live: { ...live, nested, touched }, loggedOut };
 }
 
 async function writeRaft(directory: string): Promise<ExpectedStore & ExpectedRegisters> {
@@ -235,6 +242,28 @@ async function writeQueues(directory: string): Promise<ExpectedQueues> {
   return { ...setup, prefix: 'shop/', queues: { mail } };
 }
 
+/** After its first step, one job is dead-lettered, and the other dies with its worker. */
+async function writeJobSteps(directory: string): Promise<ExpectedJobSteps> {
+  const setup = { options: { cluster: 'steps' }, names: ONE };
+  const [{ clientUrl }] = await startStore(directory, setup);
+  const queue = (await connect([`${clientUrl}`], { timeout: '60s' })).queue('orders');
+  const receipts: Record<string, string> = {};
+  const running = Promise.withResolvers<void>();
+  for (const id of ['failed', 'running']) await queue.add(null, { id });
+  void queue.work(
+    async (job) => {
+      receipts[job.id] = await job.step('charge', () => `receipt of ${job.id}`);
+      if (job.id === 'failed') throw Object.assign(new Error('out of stock'), { stack: '' });
+      running.resolve();
+      await new Promise(() => undefined);
+    },
+    { concurrency: 1, retry: () => null },
+  );
+  await running.promise;
+  await waitFor('the failed job', async () => (await queue.failed()).length === 1);
+  return { ...setup, receipts };
+}
+
 /**
  * Returns the keys of a queue in the second layout, after a worker has converted the first two jobs of each group. Both
  * wait for a retry with a named slot. No old key is left of `ann`, and `bob` has an old backlog.
@@ -263,7 +292,14 @@ async function writeHalfConvertedQueue(directory: string): Promise<{ entries: st
 
 /** Leaves a snapshot and later commands. With `isKilled`, it leaves the members running. */
 async function writeMachine(directory: string, machine: MachineName, isKilled = false): Promise<ExpectedMachine> {
-  const kept = { numbers: [Number.NaN, -Infinity], pattern: /a+/g, bytes: new BigInt64Array([-1n]), cycle: {} };
+  const shared = { date: new Date(86_400_000), buffer: Buffer.from('key') };
+  const kept = {
+    numbers: [Number.NaN, -Infinity],
+    pattern: /a+/g,
+    bytes: new BigInt64Array([-1n]),
+    twice: [shared, shared],
+    cycle: {},
+  };
   kept.cycle = kept;
   const members = await startMachine(machine, directory, kept);
   for (let number = 1; number <= 30; number++) {
@@ -314,6 +350,14 @@ async function writeMigrationFolder(directory: string): Promise<ExpectedMigratio
   return { files, steps: await readRows(members[0], 'select * from steps') };
 }
 
+/** A list with functions is also recorded as `list:NAME`. */
+async function writeMigrationList(directory: string): Promise<ExpectedMigrationList> {
+  await using members = await startSqlite(directory);
+  const names = ['first', 'second'];
+  await migrateFunctions(members[0], names);
+  return { names };
+}
+
 export const PART_WRITERS: Readonly<Record<string, (directory: string) => Promise<object>>> = {
   raft: writeRaft,
   paxos: (directory) => writeStore(directory, { options: { cluster: 'paxos', consensus: 'paxos' }, names: THREE }),
@@ -326,6 +370,7 @@ export const PART_WRITERS: Readonly<Record<string, (directory: string) => Promis
     writeRegisters(directory, { options: { cluster: 'registers', registers: REGISTERS }, names: THREE }, true),
   sessions: writeSessions,
   queues: writeQueues,
+  'job-steps': writeJobSteps,
   'half-converted-queue': writeHalfConvertedQueue,
   ledger: (directory) => writeMachine(directory, 'ledger'),
   'ledger-token': writeLedgerToken,
@@ -335,4 +380,5 @@ export const PART_WRITERS: Readonly<Record<string, (directory: string) => Promis
   sqlite: (directory) => writeSqlite(directory),
   'sqlite-killed': (directory) => writeSqlite(directory, true),
   'sqlite-folder': writeMigrationFolder,
+  'sqlite-list': writeMigrationList,
 };

@@ -2,7 +2,13 @@ import { connect, type Queue } from '@polder/client';
 import { casesOf, readExpected, unpackPart } from '@polder/test-support/release-archives';
 import { waitFor } from '@polder/test-support/waiting';
 import { expect, test } from 'vitest';
-import { abbreviate, type ExpectedJob, type ExpectedQueue, type ExpectedQueues } from './expected.ts';
+import {
+  abbreviate,
+  type ExpectedJob,
+  type ExpectedJobSteps,
+  type ExpectedQueue,
+  type ExpectedQueues,
+} from './expected.ts';
 import { startStore } from './store-cluster.ts';
 
 const toRecorded = <Job extends { readonly value: unknown }>(job: Job) => ({
@@ -65,5 +71,28 @@ test.concurrent.each(casesOf('queues'))(
     const queues = Object.entries(expected.queues);
     expect(queues.flatMap(([, { sequences }]) => sequences)).not.toEqual([]);
     await Promise.all(queues.map(([name, queue]) => expectQueue(store.queue(name), queue)));
+  },
+);
+
+test.concurrent.each(casesOf('job-steps'))(
+  'a finished step of $commit does not run again',
+  async ({ commit, part }) => {
+    const expected = readExpected<ExpectedJobSteps>(commit, part);
+    await using members = await startStore(unpackPart(commit, part), expected);
+    await using store = await connect([`${members[0].clientUrl}`], { timeout: '60s' });
+    const queue = store.queue('orders');
+    await queue.retry('failed');
+    const receipts: Record<string, string> = {};
+    const stopController = new AbortController();
+    const worker = queue.work(
+      async (job) => {
+        receipts[job.id] = await job.step('charge', () => 'a second receipt');
+      },
+      { signal: stopController.signal },
+    );
+    await waitFor('both jobs', () => Object.keys(receipts).length === 2);
+    stopController.abort();
+    await worker;
+    expect(receipts).toEqual(expected.receipts);
   },
 );

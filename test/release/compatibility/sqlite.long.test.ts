@@ -3,8 +3,8 @@ import { restoreSqlite } from '@polder/server/sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { casesOf, readExpected, unpackPart } from '@polder/test-support/release-archives';
 import { expect, test } from 'vitest';
-import { migrateFiles, NAMES, readRows, SQLITE_CLUSTER, startSqlite } from './embedded-clusters.ts';
-import type { ExpectedMigrationFolder, ExpectedSqlite } from './expected.ts';
+import { migrateFiles, migrateFunctions, NAMES, readRows, SQLITE_CLUSTER, startSqlite } from './embedded-clusters.ts';
+import type { ExpectedMigrationFolder, ExpectedMigrationList, ExpectedSqlite } from './expected.ts';
 import { PATIENT } from './members.ts';
 
 async function expectDatabase(directory: string, { migrations, rows, insert, nextId }: ExpectedSqlite): Promise<void> {
@@ -60,5 +60,18 @@ test.concurrent.each(casesOf('sqlite-folder'))(
     expect(await withStray.catch(({ code }) => code)).toBe(commit === '636bc6af' ? undefined : 'MigrationRefused');
     await migrateFiles(members[0], { ...files, '99_new.sql': 'insert into steps values (99);' });
     for (const db of members) expect(await readRows(db, 'select * from steps'), db.name).toEqual([...steps, '[99]']);
+  },
+);
+
+test.concurrent.each(casesOf('sqlite-list'))(
+  'a function that $commit applied does not run again',
+  async ({ commit, part }) => {
+    const { names } = readExpected<ExpectedMigrationList>(commit, part);
+    await using members = await startSqlite(unpackPart(commit, part));
+    await expect(migrateFunctions(members[0], ['renamed', ...names.slice(1)])).rejects.toMatchObject({
+      code: 'MigrationRefused',
+    });
+    await migrateFunctions(members[0], [...names, 'new']);
+    expect(await readRows(members[0], 'select * from runs')).toEqual([...names, 'new'].map((name) => `["${name}"]`));
   },
 );

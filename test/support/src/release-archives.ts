@@ -30,6 +30,7 @@ const PARTS = {
   sessions: { since: '636bc6af' },
   'sessions.backup': { since: '636bc6af' },
   queues: { since: '5e5c253c' },
+  'job-steps': { since: '835393e44' },
   ledger: { since: '8eb0bdf' },
   'ledger.backup': { since: 'ed9b8186' },
   'ledger-token': { since: '4b0ff7fd' },
@@ -42,6 +43,7 @@ const PARTS = {
   'sqlite.backup': { since: 'ed9b8186' },
   'sqlite-killed': { since: 'ed9b8186' },
   'sqlite-folder': { since: '636bc6af' },
+  'sqlite-list': { since: '835393e44' },
   // Each of these serves the tests of one migration, which are next to that migration's code.
   'first-queue-layout': { only: '5e5c253c' },
   'second-queue-layout': { only: 'ed9b8186' },
@@ -86,7 +88,7 @@ export function readArchive(commit: ReleaseCommit): ReadonlyMap<string, Buffer> 
 function parseTar(tar: Buffer): Map<string, Buffer> {
   const files = new Map<string, Buffer>();
   // In the ustar format, each file is a header block and its padded contents. A block of zeros ends the archive.
-  for (let header = 0; tar.readUInt8(header) !== 0; ) {
+  for (let header = 0; tar.readUInt8(header) !== 0;) {
     const readField = (offset: number, length: number): string =>
       tar.toString('utf8', header + offset, header + offset + length).replace(/\0.*/s, '');
     const path = [readField(345, 155), readField(0, 100)].filter(Boolean).join('/');

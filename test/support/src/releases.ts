@@ -1,7 +1,17 @@
 /** The releases that must keep working, and how to build one from the git history. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { readRepoFile, root } from './tree.ts';
 
@@ -16,6 +26,7 @@ export const RELEASES = [
   { version: '0.6.0', commit: '73feaaea' },
   { version: '0.7.0', commit: '4b0ff7fd' },
   { version: '0.8.0', commit: 'd0ed88189' },
+  { version: '0.9.0', commit: '835393e44' },
 ] as const;
 
 export type Release = (typeof RELEASES)[number];
@@ -44,6 +55,7 @@ export function buildRelease({ commit }: Release): string {
     const sources = execFileSync('git', ['archive', commit], { cwd: root, maxBuffer: Infinity });
     execFileSync('tar', ['-xf', '-'], { cwd: directory, input: sources });
     linkDependencies(directory);
+    skipTypeChecks(directory);
     const env = { ...process.env, PATH: `${join(directory, 'node_modules/.bin')}${delimiter}${process.env['PATH']}` };
     execFileSync('npm', ['run', 'build'], { cwd: directory, env, stdio: 'pipe', timeout: BUILD_TIMEOUT_MS });
     renameSync(directory, target);
@@ -53,6 +65,13 @@ export function buildRelease({ commit }: Release): string {
     rmSync(directory, { recursive: true, force: true });
   }
   return target;
+}
+
+/** The borrowed compiler and type declarations may be newer than those that the release was written for. */
+function skipTypeChecks(directory: string): void {
+  const path = join(directory, 'tsconfig.base.json');
+  const { compilerOptions } = JSON.parse(readFileSync(path, 'utf8'));
+  writeFileSync(path, JSON.stringify({ compilerOptions: { ...compilerOptions, noCheck: true } }));
 }
 
 function linkDependencies(directory: string): void {

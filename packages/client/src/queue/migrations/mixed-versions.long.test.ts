@@ -23,7 +23,7 @@ async function loadRelease(): Promise<typeof current> {
 const seeds = Array.from({ length: seedCount({ sample: 60, full: 2_000 }) }, (_, index) => index + 1);
 
 test.runIf(isInHistory(LATEST_RELEASE)).each(seeds)(
-  'both versions drain a queue of three layouts, in order and within the limits (Q1, Q5, Q6, Q12; seed %i)',
+  'both versions drain a queue with jobs of the first layout, in order and within the limits (Q1, Q5, Q6, Q12; seed %i)',
   async (seed) => {
     const released = await loadRelease();
     const clock = new VirtualClock(seed);
@@ -74,10 +74,7 @@ test.runIf(isInHistory(LATEST_RELEASE)).each(seeds)(
       await admin.put(`queues/q/jobs/${added.length}/value`, '0');
       added.push({ id: String(added.length), key: undefined });
     }
-    // That release uses the second layout while a worker of that layout is registered.
-    await admin.put('queues/q/workers/5ea0', '');
     for (let count = 10 + below(50); count > 0; count--) await add(0);
-    await admin.delete('queues/q/workers/5ea0');
 
     const oldWorkers = Array.from({ length: 1 + below(2) }, () => startWorker(released));
     const traffic = (async () => {
