@@ -55,7 +55,7 @@ async function handleCall([id, name, ...values]: [number, keyof typeof HANDLERS,
   } catch (error) {
     if (process.connected) process.send?.([id, null, String(error)]);
   }
-  if (name === 'stop') process.disconnect();
+  if (name === 'stop') process.disconnect?.();
 }
 
 process.on('message', (call: Parameters<typeof handleCall>[0]) => void handleCall(call));

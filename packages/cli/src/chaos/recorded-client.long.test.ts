@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { createServer, type Http2Server, type Http2Session } from 'node:http2';
+import { createServer, type Http2Server, type Http2Session, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createEtcdClient } from '../cluster/clients.ts';
@@ -36,7 +36,7 @@ beforeEach(async () => {
   requestCount = 0;
   const seenSessions = new Set<Http2Session | undefined>();
   server = createServer();
-  server.on('stream', (stream, { ':path': path }) => {
+  server.on('stream', (stream: ServerHttp2Stream, { ':path': path }) => {
     // A client first sends setup requests: a member list and a check of its read permission.
     const isSetupRequest = path === '/etcdserverpb.Cluster/MemberList' || !seenSessions.has(stream.session);
     if (path !== '/etcdserverpb.Cluster/MemberList') seenSessions.add(stream.session);

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { createServer } from 'node:http2';
+import { createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { expect, test, vi } from 'vitest';
 import { ResponseReader } from './answer-reader.ts';
@@ -12,7 +12,7 @@ const MAX_BYTES_PER_TICK = 300 * 1024;
 
 test('reads a large response in chunks, yielding to the event loop between them', async () => {
   const server = createServer();
-  server.on('stream', (stream) => {
+  server.on('stream', (stream: ServerHttp2Stream) => {
     stream.respond({ ':status': 200 }, { waitForTrailers: true });
     stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
     stream.end(frameMessage(new Uint8Array(RESPONSE_BYTES)));

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { createServer } from 'node:http2';
+import { createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { expect, test, vi } from 'vitest';
 import { GrpcClient } from './client.ts';
@@ -9,7 +9,7 @@ const TIMEOUT_MS = 5_000;
 
 test('a call does not time out if its response arrived while the event loop was blocked', async () => {
   const server = createServer();
-  server.on('stream', (stream) => {
+  server.on('stream', (stream: ServerHttp2Stream) => {
     stream.respond({ ':status': 200 }, { waitForTrailers: true });
     stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
     // Fire the timeout when the server has sent the whole response but the client has not yet read it.

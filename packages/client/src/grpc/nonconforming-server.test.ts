@@ -15,7 +15,9 @@ let client: GrpcClient;
 let respond: (stream: ServerHttp2Stream) => void;
 
 beforeEach(async () => {
-  server = createServer().on('stream', (stream) => respond(stream.on('error', () => undefined).resume()));
+  server = createServer().on('stream', (stream: ServerHttp2Stream) =>
+    respond(stream.on('error', () => undefined).resume()),
+  );
   await once(server.listen(0, '127.0.0.1'), 'listening');
   client = await GrpcClient.connect('127.0.0.1', (server.address() as AddressInfo).port, 60_000);
 });
