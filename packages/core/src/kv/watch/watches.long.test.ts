@@ -101,7 +101,7 @@ describe('a watch that is up to date', () => {
     apply(...['a', 'b', 'c', 'd', 'e', 'f', 'g'].map((key) => put(key, key)), del('a', 'g'), put('h', ''));
     watches.observe();
     const eventCountByRevision = new Map<number, number>();
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const batch = watch.read();
       if (batch.type !== 'events') throw new Error('unexpected compaction');
       for (const revision of new Set(batch.events.map((event) => event.revision))) {
@@ -284,7 +284,7 @@ describe('many watches', () => {
         watches.open({ keys: ALL_KEYS, fromRevision: 2 + i }, () => {}),
       );
       const seen = openWatches.map((): string[] => []);
-      for (const laggingIndexes = new Set(openWatches.keys()); laggingIndexes.size > 0; ) {
+      for (const laggingIndexes = new Set(openWatches.keys()); laggingIndexes.size > 0;) {
         for (const i of laggingIndexes) {
           const batch = (openWatches[i] as Watch).read();
           if (batch.type !== 'events') throw new Error('unexpected compaction');

@@ -134,7 +134,7 @@ describe('cycles', () => {
         fc.property(graphs, ({ graph, edges }) => {
           const findReachable = (from: number): Set<number> => {
             const seen = new Set<number>();
-            for (const stack = [from]; stack.length > 0; ) {
+            for (const stack = [from]; stack.length > 0;) {
               const current = stack.pop() as number;
               for (const [source, to] of edges) if (source === current && !seen.has(to)) stack.push((seen.add(to), to));
             }

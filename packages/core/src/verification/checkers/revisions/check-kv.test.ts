@@ -141,7 +141,7 @@ function generateHistory(
   const emit = (process: number, type: HistoryEvent['type'], f: string, value: unknown): void => {
     events.push({ index: events.length, process, type, f, key: '', value, time: 0 });
   };
-  for (let startedCount = 0; startedCount < requests.length || running.length > 0; ) {
+  for (let startedCount = 0; startedCount < requests.length || running.length > 0;) {
     const lateOperation = timedOut[randomInt(10)];
     if (lateOperation !== undefined && lateOperation.response === null)
       lateOperation.response = store.execute(lateOperation.kvRequest);

@@ -122,7 +122,7 @@ describe('partitions', () => {
         const cutLinks = getCutLinks('ring', members, seed);
         expect(isSymmetric(cutLinks)).toBe(true);
         const ring = [1];
-        for (let id = 1; ring.length < members; ) {
+        for (let id = 1; ring.length < members;) {
           const neighbours = getReachable(cutLinks, members, id);
           expect(neighbours).toHaveLength(2);
           id = neighbours.find((next) => !ring.includes(next)) ?? 0;
