@@ -1,8 +1,8 @@
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
+import { sourceOf } from '@polder/test-support/vitest/sources';
 import { defineConfig, type TestProjectInlineConfiguration as Project } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { sourceOf } from './test/support/src/vitest/sources.ts';
 
 const setupFile = (name: string): string => fileURLToPath(new URL(`test/support/src/vitest/${name}`, import.meta.url));
 
@@ -29,11 +29,11 @@ const SERVER_SIMULATIONS = 'packages/server/src/testing/{hunt,ordinary-use}/*.lo
 const alwaysExcluded = ['**/node_modules/**', '**/dist/**'];
 
 /**
- * Whether Vite compiles the tests. Vite is required on Node 22 (no `using`) and on Bun and Deno (no Node module hooks).
+ * Whether Vite compiles the tests. Vite is required on Bun and Deno (no Node module hooks).
  * Elsewhere the tests use Node's own loader, because Vite slows down simulations by turning every use of an import into
  * a getter call.
  */
-const usesVite = Number.parseInt(process.versions.node, 10) < 24 || 'Bun' in globalThis || 'Deno' in globalThis;
+const usesVite = 'Bun' in globalThis || 'Deno' in globalThis;
 const sourcesForVite = {
   name: 'polder-sources',
   enforce: 'pre',

@@ -28,7 +28,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 24, cache: npm }
+        with: { node-version: "^26.15", cache: npm }
       - run: npm ci
       - run: npx polder hunt --protocol "$PROTOCOL" --from "$FROM" --seeds "$SEEDS" --part "$PART" --keep-going
         env:
@@ -55,7 +55,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 24, cache: npm }
+        with: { node-version: "^26.15", cache: npm }
       - run: npm ci
       - run: npm run hunt:server -- --export "$SCENARIO" --from "$FROM" --seeds "$SEEDS" --keep-going
         env:
@@ -68,7 +68,7 @@ jobs:
   # The searches in the tests, with their full seed counts instead of CI's samples.
   tests:
     runs-on: ubuntu-latest
-    container: { image: "node:24-bookworm", options: --privileged --init }
+    container: { image: "node:26.15-bookworm", options: --privileged --init }
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@v4
@@ -86,7 +86,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 24, cache: npm }
+        with: { node-version: "^26.15", cache: npm }
       - run: npm ci
       - uses: actions/download-artifact@v4
         with: { path: polder-traces, merge-multiple: true }

@@ -7,7 +7,7 @@ jobs:
   linux:
     runs-on: ubuntu-latest
     # The tests compare Polder with Debian 12's programs, and create network namespaces and mounts.
-    container: { image: "node:24-bookworm", options: --privileged --init }
+    container: { image: "node:26.15-bookworm", options: --privileged --init }
     timeout-minutes: 95
     steps:
       - uses: actions/checkout@v4
@@ -21,7 +21,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 24, cache: npm }
+        with: { node-version: "^26.15", cache: npm }
       - run: npm ci
       - run: npm test
 
@@ -32,7 +32,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 24, cache: npm }
+        with: { node-version: "^26.15", cache: npm }
       - run: npm ci
       - run: npm test
       - run: npm start -- --exit

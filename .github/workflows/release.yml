@@ -11,7 +11,7 @@ jobs:
   test:
     runs-on: ubuntu-latest
     # The tests compare Polder with Debian 12's programs, and create network namespaces and mounts.
-    container: { image: "node:24-bookworm", options: --privileged --init }
+    container: { image: "node:26.15-bookworm", options: --privileged --init }
     timeout-minutes: 95
     steps:
       - uses: actions/checkout@v4
@@ -30,12 +30,12 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: 24 }
+        with: { node-version: "^26.15" }
       # This builds, with the public address that follows from GITHUB_REPOSITORY.
       - run: npm ci
       - run: npm run pack
       - name: The packages work in an empty project
-        run: node test/release/packages.mjs this
+        run: node test/release/packages.mjs
       - uses: actions/upload-artifact@v4
         with: { name: packages, path: dist/packages, if-no-files-found: error }
       - run: npm run site
@@ -67,11 +67,11 @@ jobs:
     permissions: { id-token: write }
     steps:
       - uses: actions/setup-node@v4
-        with: { node-version: 24 }
+        with: { node-version: "^26.15" }
       - uses: actions/download-artifact@v4
         with: { name: packages }
       - name: Publish
-        # Trusted publishing: npm 11.5.1 or newer, which Node 24 ships, exchanges this job's OIDC token and adds the provenance.
+        # Trusted publishing: npm 11.5.1 or newer, which Node 26 ships, exchanges this job's OIDC token and adds the provenance.
         env:
           DRY_RUN: ${{ github.event_name != 'release' }}
         run: |

@@ -1,10 +1,10 @@
 # docker build -f examples/deploy/Dockerfile -t polder:0.9.0 .
-FROM node:24-slim AS build
+FROM node:26.15-slim AS build
 WORKDIR /opt/polder
 COPY . .
 RUN npm ci
 
-FROM node:24-slim
+FROM node:26.15-slim
 WORKDIR /opt/polder
 COPY --from=build /opt/polder/package.json /opt/polder/package-lock.json ./
 COPY --from=build /opt/polder/scripts scripts

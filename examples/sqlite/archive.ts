@@ -23,7 +23,7 @@ class Member {
   #lastId = 0;
 
   constructor(options: object, version: number) {
-    const execArgv = [`--max-old-space-size=${HEAP_MB}`, '--disable-warning=ExperimentalWarning'];
+    const execArgv = [`--max-old-space-size=${HEAP_MB}`];
     this.#process = fork(MEMBER_SCRIPT, [JSON.stringify(options), String(version)], { execArgv });
     this.ready = this.#waitForResponse(0);
     this.#process.on('message', ([id, result, error]: [number, unknown, string?]) => {

@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-export const LOADERS = ['esbuild@0.28.2', 'jest@30.5.2', 'tsx@4.23.15'];
+export const LOADERS = ['esbuild@0.28.2', 'jest@30.5.2', 'tsx@4.23.18'];
 
 const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8');
 const [, sample, sampleOutput] = /```js\n.*?^import.*?\n(.*?)```.*?```text\n(.*?)```/ms.exec(readme);

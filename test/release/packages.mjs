@@ -1,18 +1,17 @@
 // Packs all packages as npm would publish them, and installs them into an empty project. Then compiles code against
 // their types, runs it, and starts the CLI.
-// Usage: node test/release/packages.mjs <npm package of a Node binary, or "this" for the running Node>...
+// Usage: node test/release/packages.mjs
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { delimiter, dirname, join } from 'node:path';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { pack } from '../../scripts/pack.ts';
 import { readRepository } from '../../scripts/repository.ts';
 import { install } from './install.mjs';
 import { checkLoaders, LOADERS } from './loaders.mjs';
 
-const nodePackages = process.argv.length > 2 ? process.argv.slice(2) : ['this'];
 // TypeScript 5 still supports the `node10` module resolution that CommonJS projects, such as NestJS apps, use.
-const compilers = ['typescript@7.0.2', 'typescript-5@npm:typescript@5.7.3', '@types/node@24.19.2'];
+const compilers = ['typescript@7.1.2', 'typescript-5@npm:typescript@5.9.3', '@types/node@26.6.13'];
 const TIMEOUT_MS = 480_000;
 
 /** `@polder/core` must compile without Node or DOM types. */
@@ -292,19 +291,9 @@ for (const [module, moduleResolution] of Object.entries(resolutions)) {
   compile(olderCompiler, commonJsDir);
 }
 
-function installNode(nodePackage) {
-  if (nodePackage === 'this') return process.execPath;
-  const folder = temporaryDirectory();
-  writeFileSync(join(folder, 'package.json'), JSON.stringify({ name: 'node', private: true }));
-  install(folder, nodePackage);
-  return join(folder, 'node_modules', nodePackage.replace(/@[^@]*$/, ''), 'bin', 'node');
-}
-
-/** Runs the test scripts with `node`. They store data in `cwd`, so each Node version needs a separate directory. */
-function runPrograms(node, cwd) {
-  mkdirSync(cwd);
-  symlinkSync(join(project, 'node_modules'), join(cwd, 'node_modules'), 'junction');
-  const execOptions = { cwd, env: { ...process.env, PATH: dirname(node) + delimiter + (process.env.PATH ?? '') } };
+function runPrograms() {
+  const node = process.execPath;
+  const execOptions = { cwd: project };
   for (const module of Object.keys(resolutions))
     process.stdout.write(execute(node, [join(commonJsDir, module, 'main.js')], execOptions));
 
@@ -315,7 +304,7 @@ function runPrograms(node, cwd) {
     ['run-lab.mjs', labScript],
     ['run-up.mjs', upScript],
   ]) {
-    writeFileSync(join(cwd, name), source);
+    writeFileSync(join(project, name), source);
     process.stdout.write(execute(node, [name], execOptions));
   }
 
@@ -324,7 +313,7 @@ function runPrograms(node, cwd) {
     const readme = readFileSync(join(project, 'node_modules', '@polder', name, 'README.md'), 'utf8');
     const [, sample] = /```js\n(.*?)```/s.exec(readme);
     const [, expectedOutput] = /console\.log.*\/\/ ([^:\n]+)/.exec(sample);
-    writeFileSync(join(cwd, 'sample.mjs'), sample);
+    writeFileSync(join(project, 'sample.mjs'), sample);
     const output = execute(node, ['sample.mjs'], execOptions).trim();
     if (output !== expectedOutput)
       throw new Error(`The sample in the README of ${name} printed "${output}" instead of "${expectedOutput}"`);
@@ -336,10 +325,7 @@ function runPrograms(node, cwd) {
   console.log('polder --help: ok');
 }
 
-for (const nodePackage of nodePackages) {
-  console.log(`With ${nodePackage}:`);
-  runPrograms(installNode(nodePackage), join(project, nodePackage));
-}
+runPrograms();
 
 const { devDependencies } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
 install(project, ...LOADERS, ...['drizzle-orm', 'kysely'].map((name) => `${name}@${devDependencies[name]}`));

@@ -76,13 +76,7 @@ test.each([
   expect(readdirSync(service).toSorted()).toEqual(['package.json', 'server.js']);
 });
 
-test.each(["replicatedSqlite({ dataDirectory: 'db' })", "restoreSqlite({ dataDirectory: 'db', file: 'a' })"])(
-  '%s asks for a newer Node without node:sqlite, and creates no directory',
-  (call) => {
-    const code = `const { getBuiltinModule } = process;
-      process.getBuiltinModule = (name) => (name === 'node:sqlite' ? undefined : getBuiltinModule(name));
-      await (await import('@polder/server/sqlite')).${call}`;
-    expect(errorOf(code)).toMatch(/^UnsupportedNode .*Node 24\.21/);
-    expect(readdirSync(project)).toEqual(['node_modules']);
-  },
-);
+test.each(['core', 'resilience', 'client', 'server', 'testing'])('@polder/%s refuses to load on Node 26.14', (name) => {
+  const code = `Object.defineProperty(process.versions, 'node', { value: '26.14.0' }); await import('@polder/${name}')`;
+  expect(errorOf(code)).toMatch(/^UnsupportedNode Polder needs Node 26\.15/);
+});

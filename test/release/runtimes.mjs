@@ -12,7 +12,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 const runtimes = [
   // Vitest's default process pool needs an API that Bun lacks, so use threads.
   { name: 'bun', version: '1.5.0', runtimeArgs: ['--bun'], vitestArgs: ['--pool=threads'] },
-  { name: 'deno', version: '2.9.6', runtimeArgs: ['run', '--allow-all'], vitestArgs: [] },
+  { name: 'deno', version: '2.9.10', runtimeArgs: ['run', '--allow-all'], vitestArgs: [] },
 ];
 const files = [
   'embed/state-machine/replicated',

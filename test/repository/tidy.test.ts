@@ -240,11 +240,7 @@ describe('imports across packages', () => {
   );
 
   test('no file imports from the src or dist of another package by relative path', () => {
-    const isAllowed = ({ path }: { path: string }) =>
-      path.startsWith('bench/') ||
-      // vitest.config.ts is exempt, because Vite compiles only the relative imports of a config file. Package imports
-      // are left to Node, and Node 22.12 cannot strip types.
-      path === 'vitest.config.ts';
+    const isAllowed = ({ path }: { path: string }) => path.startsWith('bench/');
     const crossPackageImports = codeFiles
       .flatMap((path) => listRelativeImports(path).map((target) => ({ path, target })))
       .filter(({ path, target }) => {

@@ -177,10 +177,10 @@ test.each([[['--help']], [['--version']], [['hnut', 'get']], [[]]])(
   },
 );
 
-test('an old version of Node gets a clear error', async () => {
-  const oldNodeShim = 'import m from "node:module"; m.enableCompileCache = undefined; m.syncBuiltinESMExports()';
+test.each(['24.21.0', '26.14.9'])('Node %s gets a clear error', async (version) => {
+  const oldNodeShim = `Object.defineProperty(process.versions, 'node', { value: '${version}' })`;
   const execution = promisify(execFile)(process.execPath, ['--import', `data:text/javascript,${oldNodeShim}`, PROGRAM]);
-  await expect(execution).rejects.toMatchObject({ code: 1, stderr: expect.stringMatching(/^polder needs Node 22/) });
+  await expect(execution).rejects.toMatchObject({ code: 1, stderr: expect.stringMatching(/^polder needs Node 26.15/) });
 });
 
 test('--version prints the version', async () => {

@@ -33,15 +33,7 @@ export interface Program {
 export function resolveProgram(file: string, args: readonly string[]): Program {
   const path = resolve(file);
   if (!existsSync(path)) throw new CommandError(ExitCode.usage, `--bin ${file} does not exist.`);
-  if (/\.[cm]?js$/.test(path)) return { command: process.execPath, args: [path, ...args] };
-  if (/\.m?ts$/.test(path)) {
-    // Node strips types by default since version 22.18.
-    const stripTypesFlags = process.features.typescript === false ? ['--experimental-strip-types'] : [];
-    return {
-      command: process.execPath,
-      args: [...stripTypesFlags, '--disable-warning=ExperimentalWarning', path, ...args],
-    };
-  }
+  if (/\.[cm]?[jt]s$/.test(path)) return { command: process.execPath, args: [path, ...args] };
   try {
     accessSync(path, constants.X_OK);
   } catch {

@@ -4,4 +4,4 @@ export { assert } from './assert.ts';
 export { brandClass } from './brand.ts';
 export { ByteReader, text, utf8 } from './bytes.ts';
 export { PolderError } from './error.ts';
-export { checkNodeVersion, checkPeerVersion, missingPeerError, type PeerPackage } from './requirements.ts';
+export { checkPeerVersion, missingPeerError, type PeerPackage } from './requirements.ts';

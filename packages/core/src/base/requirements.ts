@@ -1,6 +1,6 @@
 /**
- * Checks what a feature needs beyond its package's manifest: a newer Node, or some version of an optional peer. The
- * manifests accept every version of a peer, because npm enforces a range even on projects that never use the feature.
+ * Checks that an optional peer has a version which a feature supports. The manifests accept every version of a peer,
+ * because npm enforces a range even on projects that never use the feature.
  */
 import { PolderError } from './error.ts';
 
@@ -47,14 +47,4 @@ function findInstalledVersion(name: string, require: Require): string | undefine
     }
   }
   return undefined;
-}
-
-/**
- * Throws `UnsupportedNode` unless the runtime has what `feature` needs. Callers test for the API instead of comparing
- * versions, because flags and other runtimes can provide it, too.
- */
-export function checkNodeVersion(hasApi: boolean, feature: string, minimum: string, current: string): void {
-  if (hasApi) return;
-  const message = `${feature} needs Node ${minimum} or newer, and this is ${current}. Update Node.`;
-  throw new PolderError('UnsupportedNode', message);
 }

@@ -98,7 +98,7 @@ test('defragmenting leaves no temporary copy after an abort, a close or a crash 
 
 test.each([3, 8, 14])('defragmenting loses no transaction if the process is killed (T12)', async (count) => {
   const path = join(temporaryDirectory(), 'store-0-0');
-  const child = spawn(process.execPath, ['--experimental-strip-types', PROGRAM, path, 'write'], { timeout: 100_000 });
+  const child = spawn(process.execPath, [PROGRAM, path, 'write'], { timeout: 100_000 });
   const closed = once(child, 'close');
   const durableIndexes: number[] = [];
   for await (const line of createInterface(child.stdout))
@@ -116,11 +116,7 @@ test('defragmenting fails with NoSpace if the copy does not fit, and changes not
   const mount = `mount -t tmpfs -o size=40m tmpfs ${disk}`;
   if (spawnSync('unshare', [...unshareArgs, mount]).status !== 0)
     skip('This system does not allow mounts in a user namespace');
-  const command = [
-    `${mount} && exec "$0" --experimental-strip-types "$1" ${disk}/store-0-0 fill`,
-    process.execPath,
-    PROGRAM,
-  ];
+  const command = [`${mount} && exec "$0" "$1" ${disk}/store-0-0 fill`, process.execPath, PROGRAM];
   const { stdout, stderr } = spawnSync('unshare', [...unshareArgs, ...command], { encoding: 'utf8', timeout: 100_000 });
   expect(stdout, stderr).toBe(`NoSpace ${STORE_FILES.join()}\n`);
 });

@@ -29,7 +29,7 @@ function flipBitInEachMatch(path: string, text: string, offset: number, bitMask 
 
 test('bit flips, zeroed pages and truncation yield correct data or CorruptStore, never a crash (T10)', () => {
   const fixture = join(import.meta.dirname, 'store-damage.test-support.ts');
-  const args = ['--experimental-strip-types', fixture, temporaryDirectory(), '0', '150'];
+  const args = [fixture, temporaryDirectory(), '0', '150'];
   const { stdout, stderr, status } = spawnSync(process.execPath, args, { encoding: 'utf8', timeout: 110_000 });
   const lines = stdout.trimEnd().split('\n');
   expect(

@@ -28,8 +28,7 @@ it('the same seed gives the same run, both in this process and in a new one', as
   expect(await fingerprintRun(file, 3)).toBe(fingerprint);
   expect(await fingerprintRun(file, 4)).not.toBe(fingerprint);
   const fixture = fileURLToPath(new URL('determinism.fixture.ts', import.meta.url));
-  const flags = ['--disable-warning=ExperimentalWarning', '--experimental-strip-types'];
-  const { stdout } = await promisify(execFile)(process.execPath, [...flags, fixture, file]);
+  const { stdout } = await promisify(execFile)(process.execPath, [fixture, file]);
   expect(stdout).toBe(fingerprint);
 });
 

@@ -36,7 +36,7 @@ describe('asynchronous members', () => {
       import { createBookingScenario, createTicketShop } from ${quotePath('./ticket-shop.test-support.ts')};
       process.stdout.write((await record(createBookingScenario(createTicketShop(false)), 7)).hash);
     `;
-    const flags = ['--disable-warning=ExperimentalWarning', '--experimental-strip-types', '--input-type=module', '-e'];
+    const flags = ['--input-type=module', '-e'];
     const child = spawnSync(process.execPath, [...flags, program], { encoding: 'utf8' });
     expect(child.stderr).toBe('');
     expect([...hashes, child.stdout]).toEqual(Array(3).fill(hashes[0]));

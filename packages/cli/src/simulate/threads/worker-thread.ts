@@ -28,7 +28,9 @@ export class WorkerThread {
   constructor() {
     this.#worker = new Worker(workerEntry(), { execArgv: [], workerData: this.#stepCounter });
     this.#worker.on('message', (message: FromWorker) => this.#onMessage(message));
-    this.#worker.on('error', (error: Error) => this.#markEnded(threadError(`A worker thread failed: ${error.message}`)));
+    this.#worker.on('error', (error: Error) =>
+      this.#markEnded(threadError(`A worker thread failed: ${error.message}`)),
+    );
     this.#worker.on('exit', () => this.#markEnded(new Interrupted('the worker thread has ended')));
   }
 

@@ -37,8 +37,8 @@ export function openShadowDatabase(path: string, options: DatabaseSyncOptions = 
 }
 
 /**
- * Prepares a statement for `run`, which reports the connection's last rowid. As a number, a rowid above 2^53 is rounded
- * by Node 24, and makes Node 26 throw after the statement has taken effect.
+ * Prepares a statement for `run`, which reports the connection's last rowid. As a number, a rowid above 2^53 makes Node
+ * throw after the statement has taken effect.
  */
 export function prepareWrite(database: DatabaseSync, text: string): StatementSync {
   const statement = database.prepare(text);

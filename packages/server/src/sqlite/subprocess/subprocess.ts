@@ -96,7 +96,7 @@ export class Subprocess {
   #spawn(): ChildProcess {
     const main = fileURLToPath(new URL(`./main${extname(import.meta.url)}`, import.meta.url));
     const child = fork(main, [String(process.pid)], {
-      execArgv: ['--disable-warning=ExperimentalWarning'],
+      execArgv: [],
       env: { ...process.env, NODE_OPTIONS: filterNodeOptions(process.env['NODE_OPTIONS'] ?? '') },
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],

@@ -66,7 +66,7 @@ class MemberProcess {
 
   constructor(options: SqliteOptions) {
     this.child = fork(FIXTURE, [JSON.stringify(options)], {
-      execArgv: ['--disable-warning=ExperimentalWarning'],
+      execArgv: [],
       env: { ...process.env, NODE_COMPILE_CACHE: join(directory, 'compile-cache') },
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });

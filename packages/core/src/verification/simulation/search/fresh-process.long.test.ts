@@ -9,7 +9,7 @@ it('a new process gives the same hashes for the same seed (D2)', () => {
     import { generalRaft } from ${JSON.stringify(entry)};
     process.stdout.write(generalRaft().record(12).hashes.join(' '));
   `;
-  const flags = ['--disable-warning=ExperimentalWarning', '--experimental-strip-types', '--input-type=module', '-e'];
+  const flags = ['--input-type=module', '-e'];
   const child = spawnSync(process.execPath, [...flags, program], { encoding: 'utf8' });
   expect(child.stderr).toBe('');
   expect(child.stdout).toBe(generalRaft().record(12).hashes.join(' '));
