@@ -171,7 +171,6 @@ type CFunction =
  * needs raw bytes.
  */
 interface LuaCApi extends Readonly<Record<CFunction, (...args: number[]) => number>> {
-  readonly HEAPU8: Uint8Array;
   readonly HEAPU32: Uint32Array;
   addFunction(callback: (state: number) => number, signature: string): number;
 }
@@ -271,7 +270,7 @@ export class Lua {
 
   #withBytes(text: string, use: (pointer: number) => void): void {
     const pointer = this.#cApi._malloc(text.length + 1);
-    const heap = this.#cApi.HEAPU8;
+    const heap = new Uint8Array(this.#cApi.HEAPU32.buffer);
     for (let i = 0; i < text.length; i++) heap[pointer + i] = text.charCodeAt(i);
     use(pointer);
     this.#cApi._free(pointer);
@@ -317,7 +316,7 @@ export class Lua {
         return c._lua_tonumber(state, stackIndex);
       case 'string': {
         const pointer = c._lua_tolstring(state, stackIndex, this.#lengthPointer);
-        return Buffer.from(c.HEAPU8.buffer, pointer, c.HEAPU32[this.#lengthPointer >> 2]).toString('latin1');
+        return Buffer.from(c.HEAPU32.buffer, pointer, c.HEAPU32[this.#lengthPointer >> 2]).toString('latin1');
       }
       case 'table':
         return this.#readTable(stackIndex, depth);
@@ -350,11 +349,9 @@ export function loadLua(): Promise<Lua> {
 }
 
 async function createInterpreter(): Promise<Lua> {
-  const luaPackage = await importEngine<{ default: { LuaApi: { initialize(): Promise<{ module: LuaCApi }> } } }>(
-    PACKAGE,
-  );
+  const { LuaApi } = await importEngine<{ LuaApi: { initialize(): Promise<{ module: LuaCApi }> } }>(PACKAGE);
   const existingGlobals = new Set(Object.getOwnPropertyNames(globalThis));
-  const { module } = await luaPackage.default.LuaApi.initialize();
+  const { module } = await LuaApi.initialize();
   // Remove the hundred or so global getters that the package adds. They have names such as `buffer`, and only print
   // warnings.
   for (const [name, descriptor] of Object.entries(Object.getOwnPropertyDescriptors(globalThis))) {
