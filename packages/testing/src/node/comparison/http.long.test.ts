@@ -64,6 +64,25 @@ compareWithNode(
           log(response instanceof Response, response.constructor.name, response.url === url + '/', response.ok);
         }
       });`,
+    'textStream yields the body of a response or a request once': `await withServer(
+      async ({ url }, response) => {
+        if (url === '/empty') return response.writeHead(204).end();
+        const bytes = Buffer.from('\\ufeffπ😀');
+        if (url === '/split') await sleep(10, response.write(bytes.subarray(0, 4)));
+        response.end(bytes.subarray(url === '/split' ? 4 : 0));
+      },
+      async (url) => {
+        const read = async (message) => (await Array.fromAsync(message.textStream())).join('');
+        const messages = [new Request(url, { method: 'POST', body: 'π' }), new Response('π')];
+        for (const path of ['/', '/split', '/empty']) messages.push(await fetch(url + path));
+        for (const message of messages) {
+          log(await read(message.clone()), await read(message), message.bodyUsed);
+          await read(message).catch(logError);
+        }
+        const response = await fetch(url);
+        await response.text();
+        await read(response).catch(logError);
+      });`,
     'a server sends the same raw response as in Node': `
       await withServer(hello, async (url) => log(stripDate(await sendRaw(url, 'GET / HTTP/1.1\\r\\nHost: x\\r\\nConnection: close\\r\\n\\r\\n'))));`,
     'the automatic Date header is not listed by getHeaderNames': `

@@ -76,6 +76,10 @@ export class SimulatedResponse extends Base {
     return this.#getRealResponse().formData();
   }
 
+  textStream(): ReadableStream<string> {
+    return this.#getRealResponse().textStream();
+  }
+
   clone(): SimulatedResponse {
     const copy = new SimulatedResponse(this.#getRealResponse().clone(), this.#metadata);
     for (const [name, value] of this.headers) copy.headers.append(name, value);
