@@ -88,6 +88,13 @@ const createPrograms = (calls: typeof CALLS, logHelper: string) =>
 
 compareWithNode(
   {
+    'the times of a file are also instants': `
+      put('file');
+      fs.utimesSync('file', 1.5, 1_700_000_000.25);
+      for (const stats of [fs.statSync('file'), await fsp.stat('file', { bigint: true })]) {
+        log(String(stats.atimeInstant), String(stats.mtimeInstant), stats.mtimeMs, stats.mtimeNs, stats.mtime);
+        log(['ctime', 'birthtime'].map((time) => Math.abs(stats[time + 'Instant'].epochMilliseconds - Number(stats[time + 'Ms'])) <= 1));
+      }`,
     ...Object.fromEntries([
       ...createPrograms(CALLS, 'logError'),
       ...createPrograms(ERROR_CODE_ONLY_CALLS, 'logErrorCode'),

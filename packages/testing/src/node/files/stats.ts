@@ -7,6 +7,8 @@ const { S_IFDIR, S_IFREG } = constants;
 /** libuv's type codes for directory entries. */
 const DIRENT_TYPES = { file: 1, directory: 2 };
 const TIME_FIELDS = ['atime', 'mtime', 'ctime', 'birthtime'] as const;
+/** Node's own constructor, without the deprecation warning of the exported one. */
+const RealStats = Stats.prototype.constructor;
 
 const MISSING_FILE_STATUS: FileStatus = {
   isDirectory: false,
@@ -40,17 +42,27 @@ export function createStats(fileStatus: FileStatus | null, bigint: boolean): Sta
     size,
     blocks,
   };
+  const timeSpecs = TIME_FIELDS.flatMap((time) => toTimeSpec(status[`${time}Ms`]));
+  const stats = Reflect.construct(RealStats, [...Object.values(numericFields), ...timeSpecs]);
   for (const time of TIME_FIELDS) numericFields[`${time}Ms`] = status[`${time}Ms`];
-  const stats = Object.assign(Object.create(Stats.prototype), numericFields);
-  if (!bigint) return stats;
-  for (const [name, value] of Object.entries(numericFields)) stats[name] = BigInt(Math.floor(value));
+  if (!bigint) return Object.assign(stats, numericFields);
   for (const time of TIME_FIELDS) {
-    stats[`${time}Ns`] = BigInt(Math.round(status[`${time}Ms`] * 1_000)) * 1_000n;
+    // Node's getter must run while the fields are still numbers.
+    const instant = stats[`${time}Instant`];
+    stats[`${time}Ns`] = instant.epochNanoseconds;
+    Object.defineProperty(stats, `${time}Instant`, { value: instant, enumerable: false });
     Object.defineProperty(stats, time, { value: new Date(status[`${time}Ms`]) });
   }
+  for (const [name, value] of Object.entries(numericFields)) stats[name] = BigInt(Math.floor(value));
   // Override `_checkModeProperty`, the helper behind `isFile` and similar methods. Node's version would mix bigint and
   // number.
   return Object.defineProperty(stats, '_checkModeProperty', { value: (kind: number) => (mode & 0o170000) === kind });
+}
+
+/** Splits a time as in POSIX's `timespec`. The simulated clock has microseconds. */
+function toTimeSpec(timeMs: number): [seconds: number, nanoseconds: number] {
+  const seconds = Math.floor(timeMs / 1_000);
+  return [seconds, (Math.round(timeMs * 1_000) - seconds * 1_000_000) * 1_000];
 }
 
 export function createDirent(name: string | Buffer, isDirectory: boolean, parentPath: string): Dirent {
