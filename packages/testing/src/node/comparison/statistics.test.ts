@@ -53,6 +53,40 @@ compareWithNode(
       tracing.start.bindStore(store, ({ id }) => id);
       console.log(await tracing.tracePromise(async (n) => n + store.getStore(), { id: 5 }, null, 1));
       console.log(tracing.unsubscribe(handlers), channels.hasSubscribers('tracing:work:start'), tracing.start.unbindStore(store), tracing.hasSubscribers);`,
+    'channels and bounded channels bind their stores for a scope': `
+      const { BoundedChannel, boundedChannel, channel } = await import('node:diagnostics_channel');
+      const { AsyncLocalStorage } = await import('node:async_hooks');
+      const store = new AsyncLocalStorage();
+      const report = (_, name) => console.log(name, store.getStore());
+      const [start, bounded] = [channel('tracing:scope:start'), boundedChannel('scope')];
+      bounded.subscribe({ start: report, end: report });
+      start.bindStore(store, ({ id }) => id);
+      console.log(bounded instanceof BoundedChannel, new BoundedChannel('scope').start === start, boundedChannel(bounded).hasSubscribers);
+      for (const open of [() => start.withStoreScope({ id: 1 }), () => bounded.withScope({ id: 2 })]) {
+        using scope = open();
+        setTimeout(report, 1, null, 'timer');
+      }
+      for (const run of [start.runStores.bind(start), bounded.run.bind(bounded)]) console.log(run({ id: 3 }, (n) => n + store.getStore(), null, 1), store.getStore());`,
+    'an AsyncLocalStorage has a default value, and scopes that last across timers': `
+      const { AsyncLocalStorage } = await import('node:async_hooks');
+      const store = new AsyncLocalStorage({ name: 'user', defaultValue: 'nobody' });
+      const other = sleep(1).then(() => console.log(store.name, store.getStore()));
+      {
+        using scope = store.withScope('ann');
+        await other;
+        await sleep(1);
+        console.log(store.getStore());
+      }
+      console.log(store.getStore());`,
+    'an async hook can leave out promises': `
+      const { createHook } = await import('node:async_hooks');
+      for (const trackPromises of [true, false]) {
+        const types = [];
+        const hook = createHook({ init: (_, type) => types.push(type), trackPromises }).enable();
+        Promise.resolve();
+        hook.disable();
+        console.log(types);
+      }`,
     'v8, os and process statistics have the same fields as in Node': `
       for (const value of [v8.getHeapStatistics(), v8.getHeapSpaceStatistics()[0], v8.getHeapCodeStatistics(), process.resourceUsage(), process.memoryUsage()]) console.log(shapeOf(value));
       console.log([os.uptime(), os.version(), os.machine(), os.getPriority(), process.availableMemory(), process.getActiveResourcesInfo()].map((value) => typeof value));

@@ -13,6 +13,8 @@ type Subscriber = (message: unknown, name: Name) => void;
 type Store = asyncHooks.AsyncLocalStorage<unknown>;
 
 const TRACE_EVENTS = ['start', 'end', 'asyncStart', 'asyncEnd', 'error'];
+/** Node's typings lack this export. */
+const RealBoundedChannel: new (nameOrChannels: unknown) => object = Reflect.get(channels, 'BoundedChannel');
 
 export function createDiagnosticsChannelModule(realm: Realm): Exports {
   const channelsByName = new Map<Name, ReturnType<typeof createChannel>>();
@@ -23,18 +25,25 @@ export function createDiagnosticsChannelModule(realm: Realm): Exports {
     channelsByName.set(name, namedChannel);
     return namedChannel;
   };
-  const getTracingChannels = (name: string) =>
-    Object.fromEntries(TRACE_EVENTS.map((event) => [event, channel(`tracing:${name}:${event}`)]));
+  // Node would look a name up among the real channels.
+  const resolveChannels = (nameOrChannels: unknown) =>
+    (typeof nameOrChannels === 'string'
+      ? Object.fromEntries(TRACE_EVENTS.map((event) => [event, channel(`tracing:${nameOrChannels}:${event}`)]))
+      : nameOrChannels) as never;
+  class BoundedChannel extends RealBoundedChannel {
+    constructor(nameOrChannels: unknown) {
+      super(resolveChannels(nameOrChannels));
+    }
+  }
   return {
+    BoundedChannel,
     Channel: channels.Channel,
+    boundedChannel: (nameOrChannels: unknown) => new BoundedChannel(nameOrChannels),
     channel,
     hasSubscribers: (name: Name) => channelsByName.get(name)?.hasSubscribers ?? false,
     subscribe: (name: Name, subscriber: Subscriber) => channel(name).subscribe(subscriber),
     unsubscribe: (name: Name, subscriber: Subscriber) => channel(name).unsubscribe(subscriber),
-    tracingChannel: (nameOrChannels: unknown) =>
-      channels.tracingChannel(
-        (typeof nameOrChannels === 'string' ? getTracingChannels(nameOrChannels) : nameOrChannels) as never,
-      ),
+    tracingChannel: (nameOrChannels: unknown) => channels.tracingChannel(resolveChannels(nameOrChannels)),
   };
 }
 
@@ -46,9 +55,7 @@ function createChannel(realm: Realm, name: Name) {
       try {
         subscriber(message, name);
       } catch (error) {
-        process.nextTick(() => {
-          throw error;
-        });
+        throwUncaught(error);
       }
     }
   };
@@ -57,6 +64,8 @@ function createChannel(realm: Realm, name: Name) {
   const stopForwarding = (): void => void channels.unsubscribe(name, forward);
   const simulatedChannel = {
     name,
+    // Node's tracing and bounded channels read this field instead of calling `withStoreScope`.
+    _stores: stores,
     publish,
     get hasSubscribers() {
       return subscribers.length + stores.size > 0;
@@ -75,20 +84,30 @@ function createChannel(realm: Realm, name: Name) {
     },
     bindStore: (store: Store, transform = (message: unknown) => message) => void stores.set(store, transform),
     unbindStore: (store: Store) => stores.delete(store),
+    withStoreScope: (message: unknown): Disposable => {
+      const scopes = new DisposableStack();
+      for (const [store, transform] of stores) {
+        try {
+          scopes.use(store.withScope(transform(message)));
+        } catch (error) {
+          throwUncaught(error);
+        }
+      }
+      publish(message);
+      return scopes;
+    },
     runStores: (message: unknown, callback: () => unknown, self?: unknown, ...args: unknown[]): unknown => {
-      const publishAndRun = (): unknown => {
-        publish(message);
-        return Reflect.apply(callback, self, args);
-      };
-      return [...stores].reduce(
-        (next, [store, transform]) =>
-          () =>
-            store.run(transform(message), next),
-        publishAndRun,
-      )();
+      using _scope = simulatedChannel.withStoreScope(message);
+      return Reflect.apply(callback, self, args);
     },
   };
   return Object.setPrototypeOf(simulatedChannel, channels.Channel.prototype) as typeof simulatedChannel;
+}
+
+function throwUncaught(error: unknown): void {
+  process.nextTick(() => {
+    throw error;
+  });
 }
 
 export function createAsyncHooksModule(realm: Realm): Exports {
@@ -98,16 +117,9 @@ export function createAsyncHooksModule(realm: Realm): Exports {
       if (typeof callback !== 'function') return [name, callback];
       return [name, (...args: unknown[]) => currentRealm() === realm && Reflect.apply(callback, hook, args)];
     });
-    const hook = asyncHooks.createHook(Object.fromEntries(filteredCallbacks));
+    const hook = asyncHooks.createHook({ ...callbacks, ...Object.fromEntries(filteredCallbacks) });
     realm.onEnd(() => hook.disable());
     return hook;
   };
-  // Node 22 retains each `AsyncLocalStorage` in a global list until its `disable` is called.
-  class AsyncLocalStorage extends asyncHooks.AsyncLocalStorage<unknown> {
-    constructor(...args: []) {
-      super(...args);
-      realm.onEnd(() => this.disable());
-    }
-  }
-  return { ...asyncHooks, AsyncLocalStorage, createHook };
+  return { ...asyncHooks, createHook };
 }
