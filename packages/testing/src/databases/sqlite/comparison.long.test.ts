@@ -143,7 +143,53 @@ describe('the simulated node:sqlite behaves like the real module', () => {
     'runs tagged templates': `
       const sql = openSampleDb().createTagStore(2);
       show(() => sql.run\`insert into t (v) values (\${'d'})\`, () => sql.get\`select v from t where id = \${4}\`);
-      show(() => sql.all\`select 1\`, () => [...sql.iterate\`select \${2} a\`], () => [sql.size, sql.capacity]);`,
+      show(() => sql.all\`select 1\`, () => [...sql.iterate\`select \${2} a\`], () => [sql.size, sql.capacity]);
+      show(() => sql.get\`select ?\`, () => sql.get\`select '\${1}'\`, () => sql.get('select 1'), () => sql.get([1]), () => sql.size);
+      show(...[0, 1.5, 'a'].map((size) => () => sql.db.createTagStore(size)));
+      const select = () => sql.get\`select \${undefined} a\`;
+      show(select, () => sql.db.close(), select, () => sql.db.open(), select);`,
+    'takes undefined as NULL, and an ArrayBuffer as a blob': `
+      const db = new Database(':memory:');
+      for (const value of [undefined, new Uint8Array([1, 2]).buffer, new ArrayBuffer(0), new SharedArrayBuffer(1)]) {
+        db.function('give', () => value);
+        show(() => db.prepare('select ? a, give() b').get(value), () => db.prepare('select :a a').get({ a: value }));
+      }`,
+    'refuses to round a large rowid': `
+      const db = openSampleDb();
+      run(db, "insert into t values (9007199254740991, 'd')", "insert into t (v) values ('e')");
+      show(() => db.prepare("insert into t (v) values ('f')", { readBigInts: true }).run());
+      query(db, 'select count(*) n from t');`,
+    'keeps a function from closing or running the statement that called it': `
+      const db = openSampleDb(), image = db.serialize();
+      let act;
+      db.function('act', () => act());
+      db.aggregate('total_of', { start: 0, step: () => act() });
+      for (const sql of ['select act() a', 'select total_of() a']) {
+        const statement = db.prepare(sql);
+        const misuses = [() => db.close(), () => db[Symbol.dispose](), () => db.deserialize(image), () => statement.get(), () => statement.iterate(), () => statement.close()];
+        for (act of misuses) show(() => statement.get(), () => statement.all());
+      }
+      let calls = 0;
+      act = () => ++calls;
+      show(() => db.prepare('select act() from t').run(), () => calls, () => db.close());`,
+    'publishes each statement that ends on a diagnostics channel': `
+      const { subscribe, unsubscribe } = await import('node:diagnostics_channel');
+      const db = openSampleDb(), select = db.prepare('select id from t where id > ?');
+      const report = ({ sql, database, duration }) => console.log(sql, database === db, typeof duration);
+      subscribe('sqlite.db.query', report);
+      show(() => db.exec("select 1;insert into t (v) values ('a')"), () => select.get(1), () => [...select.iterate(2)]);
+      const rows = select.iterate(0);
+      show(() => rows.next(), () => rows.return(), () => select.iterate(0).next(), () => select.close());
+      unsubscribe('sqlite.db.query', report);`,
+    'finalizes its statements when it loads another database': `
+      const db = openSampleDb(), statement = db.prepare('select * from t'), rows = statement.iterate();
+      show(() => rows.next(), () => db.deserialize(new Uint8Array()), () => db.deserialize(db.serialize()), () => rows.next(), () => statement.get());
+      query(db, 'select * from t');`,
+    'names its classes, and checks the options of statements, aggregates and backups': `
+      const db = openSampleDb();
+      show(() => [Database.name, db.prepare('select 1', { persistent: true }).constructor.name], () => db.prepare('select 1', { persistent: 1 }));
+      show(() => db.aggregate('a'), () => db.aggregate(1, {}), () => db.aggregate('a', { start: 0, step() {}, inverse: 1 }));
+      show(() => backup({}, 'b.db'), ...[1, { rate: 0 }, { rate: 1.5 }, { progress: 1 }, { source: 1 }].map((options) => () => backup(db, 'b.db', options)));`,
     'copies databases': `
       const [db, copy] = [openSampleDb(), new Database(':memory:')];
       copy.deserialize(db.serialize());

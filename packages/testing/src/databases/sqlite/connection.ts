@@ -25,6 +25,8 @@ export interface Driver {
   readonly createError: (code: number, message: string) => Error;
   /** Whether `synchronous` defaults to NORMAL instead of FULL in WAL mode. */
   readonly usesNormalSyncInWal: boolean;
+  /** Called when an execution of a statement ends, like SQLite's `SQLITE_TRACE_PROFILE`. */
+  readonly onStatementEnd?: (statement: Statement) => void;
 }
 
 /** A user-defined SQL function. */
@@ -84,8 +86,8 @@ export class Connection implements Caller {
   readonly #vfs: Vfs;
   readonly #driver: Driver;
   readonly #name: string;
-  /** The addresses of the statements that `close` must finalize. */
-  readonly #openStatements = new Set<number>();
+  /** The statements that `close` must finalize. */
+  readonly #openStatements = new Set<Statement>();
   #path: string | null = null;
   #isWal = false;
   /** Whether `synchronous` has been lowered for WAL mode, or null if the program has set it explicitly. */
@@ -199,8 +201,9 @@ export class Connection implements Caller {
     }
     const [address = 0, rest = 0] = [0, 8].map((offset) => engine.bytes.readInt32LE(engine.outPointer + offset));
     if (address === 0) return { statement: null, rest };
-    this.#openStatements.add(address);
-    return { statement: new Statement(this, address), rest };
+    const statement = new Statement(this, address);
+    this.#openStatements.add(statement);
+    return { statement, rest };
   }
 
   /**
@@ -223,6 +226,7 @@ export class Connection implements Caller {
       }
       const staysOpen = code === ROW && onLimit === 'keepOpen';
       const error = staysOpen || this.#callSqlite('reset', statement.address) === OK ? null : this.#lastError();
+      if (!staysOpen) this.#driver.onStatementEnd?.(statement);
       if (error !== null && (code !== ROW || onLimit === 'reset')) throw error;
       if (this.#ioStepCount > stepsBefore) this.beforeDiskOperation('return');
       if (commandAction !== null)
@@ -243,12 +247,22 @@ export class Connection implements Caller {
   }
 
   reset(statement: Statement): void {
+    const wasRunning = this.engine.call('stmt_busy', statement.address) !== 0;
     this.#callSqlite('reset', statement.address);
+    if (wasRunning) this.#driver.onStatementEnd?.(statement);
   }
 
-  finalize({ address }: Statement): void {
-    this.#openStatements.delete(address);
-    this.#callSqlite('finalize', address);
+  finalize(statement: Statement): void {
+    this.#openStatements.delete(statement);
+    this.#callSqlite('finalize', statement.address);
+  }
+
+  finalizeAll(): void {
+    for (const statement of this.#openStatements) this.finalize(statement);
+  }
+
+  isFinalized(statement: Statement): boolean {
+    return !this.#openStatements.has(statement);
   }
 
   get totalChanges(): number {
@@ -262,7 +276,7 @@ export class Connection implements Caller {
   }
 
   close(): void {
-    for (const address of this.#openStatements) this.#callSqlite('finalize', address);
+    this.finalizeAll();
     this.#callSqlite('close_v2', this.db);
     this.db = 0;
   }
@@ -525,7 +539,7 @@ export class Statement {
     return this.#connection.run(this, limit, 'reset');
   }
 
-  /** Returns at most one row. As in the native drivers, a commit error after that row is ignored. */
+  /** Returns at most one row. As in better-sqlite3 and libsql, a commit error after that row is ignored. */
   readFirstRow(): Value[][] {
     return this.#connection.run(this, 1, 'resetIgnoringErrors');
   }

@@ -21,10 +21,10 @@ it('has every export and method of the running Node’s node:sqlite', async () =
   expect(lines).toEqual(['[]']);
 });
 
-it('has Database and Statement as second names of its classes, if the running Node does', async () => {
+it('has Database and Statement as second names of its classes', async () => {
   const lines = await runWithSqlite(`
     console.log(sqlite.Database === sqlite.DatabaseSync, sqlite.Statement === sqlite.StatementSync);`);
-  expect(lines).toEqual(['Database' in realModule ? 'true true' : 'false false']);
+  expect(lines).toEqual(['true true']);
 });
 
 it('releases the lock of a closed statement, and refuses to run it again', async () => {

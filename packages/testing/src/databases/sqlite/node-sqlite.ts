@@ -1,6 +1,7 @@
 /** The simulated `node:sqlite` module. */
 
-import { checkNodeVersion } from '@polder/core/base/internal';
+import { channel } from 'node:diagnostics_channel';
+import { types } from 'node:util';
 import { nodeError } from '../../node/errors.ts';
 import { urlToSimulatedPath } from '../../node/files/host-paths.ts';
 import { type Exports, NotSimulated } from '../../node/not-simulated.ts';
@@ -32,32 +33,39 @@ const DATABASE_DEFAULTS = {
   ...STATEMENT_DEFAULTS,
 };
 
+/** The simulated `node:diagnostics_channel` forwards each message to the process that published it. */
+const queryChannel = channel('sqlite.db.query');
 const connections = new WeakMap<object, Connection>();
+const compiledStatements = new WeakMap<StatementSync, Statement>();
 
 export function createNodeSqlite(opener: Opener): Exports {
-  const realModule = process.getBuiltinModule('node:sqlite');
-  checkNodeVersion(realModule !== undefined, 'The simulated node:sqlite', '22.13', process.version);
   class DatabaseSync extends Database {
     constructor(path: unknown, options?: unknown) {
       super(opener, path, options);
     }
   }
+  Object.defineProperty(DatabaseSync, 'name', { value: 'Database' });
   return {
     DatabaseSync,
     StatementSync,
-    // Node 26 has these names for the same classes. A program that uses them must fail on a Node that lacks them.
-    ...('Database' in realModule && { Database: DatabaseSync, Statement: StatementSync }),
+    Database: DatabaseSync,
+    Statement: StatementSync,
     Session: function Session() {
       throwNotSimulated('Session');
     },
-    backup: (source: object, path: unknown, options: Options = {}) => backup(opener, source, parsePath(path), options),
-    constants: realModule.constants,
+    backup: (source: unknown, path: unknown, options: unknown = {}) => {
+      if (!(source instanceof Database)) throw invalidArgumentError('sourceDb', 'an instance of Database');
+      return backup(opener, getConnection(source), parsePath(path), parseBackupOptions(options));
+    },
+    constants: process.getBuiltinModule('node:sqlite').constants,
   };
 }
 
 class Database {
   readonly #open: () => Connection;
   readonly #settings: StatementSettings;
+  /** The number of the program's callbacks that are running. SQLite's memory must stay valid until they return. */
+  #callbackDepth = 0;
 
   constructor(opener: Opener, pathArgument: unknown, options: unknown = {}) {
     const path = parsePath(pathArgument);
@@ -67,7 +75,9 @@ class Database {
     if (limits !== undefined) throwNotSimulated('The option `limits`');
     this.#settings = settings;
     this.#open = () => {
-      const connection = connect(opener, path, settings.readOnly, timeout as number);
+      const connection = connect(opener, path, settings.readOnly, timeout as number, (statement) =>
+        this.#publish(statement),
+      );
       connection.setFlag('foreignKeys', settings.enableForeignKeyConstraints);
       connection.setFlag('quotedInQueries', settings.enableDoubleQuotedStringLiterals);
       connection.setFlag('quotedInSchemas', settings.enableDoubleQuotedStringLiterals);
@@ -96,12 +106,13 @@ class Database {
   }
 
   close(): void {
+    if (this.#callbackDepth > 0) throw invalidStateError('database cannot be closed while in a callback');
     getConnection(this).close();
     connections.delete(this);
   }
 
   [Symbol.dispose](): void {
-    if (this.isOpen) this.close();
+    if (this.isOpen && this.#callbackDepth === 0) this.close();
   }
 
   exec(sql: unknown): void {
@@ -110,10 +121,12 @@ class Database {
 
   prepare(sql: unknown, options: unknown = {}): StatementSync {
     const connection = getConnection(this);
-    const { statement } = connection.prepare(requireString('sql', sql));
-    if (statement === null)
-      throw nodeError('ERR_INVALID_ARG_VALUE', 'The SQL query contains no statements.', TypeError);
-    return new StatementSync(connection, statement, parseFlags(options, this.#settings));
+    const text = requireString('sql', sql);
+    // `persistent` is only a hint for SQLite's allocator.
+    const settings = parseFlags(options, { ...this.#settings, persistent: false });
+    const { statement } = connection.prepare(text);
+    if (statement === null) throw invalidValueError('The SQL query contains no statements.');
+    return new StatementSync(connection, statement, settings);
   }
 
   location(name: unknown = 'main'): string | null {
@@ -125,12 +138,15 @@ class Database {
     const [options, implementation] = rest.length < 2 ? [{}, rest[0]] : rest;
     if (typeof implementation !== 'function') throw invalidArgumentError('function', 'a function');
     const { definition, toJsArg } = parseFunctionDefinition(name, options, implementation.length);
-    connection.defineFunction(definition, (values) => toSqlResult(implementation(...values.map(toJsArg))));
+    connection.defineFunction(definition, (values) =>
+      toSqlResult(this.#call(implementation as Callback, ...values.map(toJsArg))),
+    );
   }
 
   aggregate(name: unknown, options: Options): void {
     const connection = getConnection(this);
-    const { start, step, inverse, result } = options as {
+    requireString('name', name);
+    const { start, step, inverse, result } = requireOptions(options) as {
       start: unknown;
       step: Callback;
       inverse?: Callback;
@@ -138,23 +154,26 @@ class Database {
     };
     if (start === undefined) throw invalidArgumentError('options.start', 'a function or a primitive value');
     if (typeof step !== 'function') throw invalidArgumentError('options.step', 'a function');
+    if (inverse !== undefined && typeof inverse !== 'function')
+      throw invalidArgumentError('options.inverse', 'a function');
     const { definition, toJsArg } = parseFunctionDefinition(
       name,
       options,
       Math.max(1, step.length, inverse?.length ?? 0) - 1,
     );
     connection.defineAggregate(definition, {
-      start: () => (typeof start === 'function' ? start() : start),
-      step: (total, values) => step(total, ...values.map(toJsArg)),
-      inverse: inverse === undefined ? null : (total, values) => inverse(total, ...values.map(toJsArg)),
-      result: (total) => toSqlResult(result === undefined ? total : result(total)),
+      start: () => (typeof start === 'function' ? this.#call(start as Callback) : start),
+      step: (total, values) => this.#call(step, total, ...values.map(toJsArg)),
+      inverse: inverse === undefined ? null : (total, values) => this.#call(inverse, total, ...values.map(toJsArg)),
+      result: (total) => toSqlResult(typeof result === 'function' ? this.#call(result, total) : total),
     });
   }
 
-  createTagStore(capacity = 1_000): TagStore {
+  createTagStore(capacity: unknown = 1_000): TagStore {
     // Throws if the database is not open.
     getConnection(this);
-    return new TagStore(this, capacity);
+    if (typeof capacity !== 'number') throw invalidArgumentError('maxSize', 'a positive integer');
+    return new TagStore(this, requirePositiveInteger('maxSize', capacity));
   }
 
   enableDefensive(active: unknown): void {
@@ -166,8 +185,30 @@ class Database {
   }
 
   deserialize(bytes: unknown, { dbName = 'main' }: Options = {}): void {
+    const connection = getConnection(this);
+    if (this.#callbackDepth > 0) throw invalidStateError('database cannot be deserialized while in a callback');
     if (!(bytes instanceof Uint8Array)) throw invalidArgumentError('buffer', 'a Uint8Array');
-    getConnection(this).deserialize(requireString('options.dbName', dbName), bytes, false);
+    if (bytes.length === 0) throw invalidValueError('The "buffer" argument must not be empty.');
+    const schema = requireString('options.dbName', dbName);
+    connection.finalizeAll();
+    connection.deserialize(schema, bytes, false);
+  }
+
+  #publish(statement: Statement): void {
+    if (!queryChannel.hasSubscribers) return;
+    // Calls take no virtual time.
+    this.#call(() =>
+      queryChannel.publish({ __proto__: null, sql: statement.expandedSql, database: this, duration: 0 }),
+    );
+  }
+
+  #call(callback: Callback, ...args: unknown[]): unknown {
+    this.#callbackDepth++;
+    try {
+      return callback(...args);
+    } finally {
+      this.#callbackDepth--;
+    }
   }
 
   get limits(): never {
@@ -192,13 +233,14 @@ class StatementSync {
   readonly #settings: StatementSettings;
   /** The number of executions so far. A new execution invalidates the iterators of earlier ones. */
   #executionCount = 0;
-  #isClosed = false;
+  #isExecuting = false;
 
   constructor(connection: Connection, statement: Statement, settings: StatementSettings) {
     if (!(connection instanceof Connection)) throw nodeError('ERR_ILLEGAL_CONSTRUCTOR', 'Illegal constructor');
     this.#connection = connection;
     this.#compiled = statement;
     this.#settings = settings;
+    compiledStatements.set(this, statement);
   }
 
   get sourceSQL(): string {
@@ -210,33 +252,33 @@ class StatementSync {
   }
 
   run(...args: unknown[]): object {
-    this.#bind(args).readRows(1);
+    this.#execute(() => this.#bind(args).readRows(1));
     const { changes, lastInsertRowid } = this.#connection.lastWrite;
-    const convertInteger = this.#settings.readBigInts ? BigInt : Number;
-    return { changes: convertInteger(changes), lastInsertRowid: convertInteger(lastInsertRowid) };
+    const { readBigInts } = this.#settings;
+    return { changes: toJsValue(changes, readBigInts), lastInsertRowid: toJsValue(lastInsertRowid, readBigInts) };
   }
 
   get(...args: unknown[]): unknown {
-    return this.#toJsRows(this.#bind(args).readFirstRow())[0];
+    return this.#toJsRows(this.#execute(() => this.#bind(args).readRows(1)))[0];
   }
 
   all(...args: unknown[]): unknown[] {
-    return this.#toJsRows(this.#bind(args).readRows());
+    return this.#toJsRows(this.#execute(() => this.#bind(args).readRows()));
   }
 
   iterate(...args: unknown[]): Iterator<unknown> {
-    this.#bind(args);
+    this.#execute(() => this.#bind(args));
     const executionAtStart = this.#executionCount;
     let done = false;
     const next = (): object => {
       const statement = this.#statement;
       if (!done && executionAtStart !== this.#executionCount) throw invalidStateError('iterator was invalidated');
-      const row = done ? undefined : statement.next();
+      const row = done ? undefined : this.#execute(() => statement.next());
       done = row === undefined;
       return { __proto__: null, done, value: row === undefined ? null : this.#toJsRows([row])[0] };
     };
     const end = (): object => {
-      this.#statement.reset();
+      this.#execute(() => this.#statement.reset());
       done = true;
       return { __proto__: null, done, value: null };
     };
@@ -265,10 +307,8 @@ class StatementSync {
     this.#settings.allowUnknownNamedParameters = requireBoolean('enabled', isOn);
   }
 
-  /** Only resets the statement, which releases its locks: a callback may call this while SQLite still uses its memory. */
   close(): void {
-    this.#statement.reset();
-    this.#isClosed = true;
+    this.#execute(() => this.#connection.finalize(this.#statement));
   }
 
   [Symbol.dispose](): void {
@@ -276,16 +316,28 @@ class StatementSync {
   }
 
   static {
+    Object.defineProperty(this, 'name', { value: 'Statement' });
     refuseMethods(this.prototype, ['stat', 'resetStats']);
   }
 
   get #isFinalized(): boolean {
-    return this.#isClosed || this.#connection.db === 0;
+    return this.#connection.isFinalized(this.#compiled);
   }
 
   get #statement(): Statement {
     if (this.#isFinalized) throw invalidStateError('statement has been finalized');
     return this.#compiled;
+  }
+
+  /** Keeps a user-defined function, or a parameter's getter, from using the statement that called it. */
+  #execute<T>(action: () => T): T {
+    if (this.#isExecuting) throw invalidStateError('statement is already being executed');
+    this.#isExecuting = true;
+    try {
+      return action();
+    } finally {
+      this.#isExecuting = false;
+    }
   }
 
   #bind(args: readonly unknown[]): Statement {
@@ -301,7 +353,7 @@ class StatementSync {
     statement.reset();
     statement.clearBindings();
     const [first] = args;
-    const hasNamedParameters = Object(first) === first && !ArrayBuffer.isView(first);
+    const hasNamedParameters = Object(first) === first && !ArrayBuffer.isView(first) && !types.isAnyArrayBuffer(first);
     const bareNames = hasNamedParameters && this.#settings.allowBareNamedParameters ? mapBareNames(parameters) : null;
     for (const [name, value] of hasNamedParameters ? Object.entries(first as object) : []) {
       const index = parameters.indexOf(bareNames?.get(name) ?? name);
@@ -347,11 +399,21 @@ class TagStore {
     this.#statements.clear();
   }
 
+  #prepare(sql: string, parameterCount: number): StatementSync {
+    const connection = getConnection(this.db);
+    const cached = this.#statements.get(sql);
+    const isUsable = cached !== undefined && !connection.isFinalized(compiledStatements.get(cached) as Statement);
+    const statement = isUsable ? cached : this.db.prepare(sql);
+    if (compiledStatements.get(statement)?.parameters.length !== parameterCount)
+      throw invalidValueError('SQLite parameters must be bound using template literal placeholders.');
+    return statement;
+  }
+
   static {
     for (const name of ['run', 'get', 'all', 'iterate'] as const) {
-      function value(this: TagStore, parts: readonly string[], ...values: unknown[]): unknown {
-        const sql = parts.join('?');
-        const statement = this.#statements.get(sql) ?? this.db.prepare(sql);
+      function value(this: TagStore, parts: unknown, ...values: unknown[]): unknown {
+        const sql = joinTemplate(parts);
+        const statement = this.#prepare(sql, values.length);
         this.#statements.delete(sql);
         this.#statements.set(sql, statement);
         const [oldest = ''] = this.#statements.keys();
@@ -363,25 +425,35 @@ class TagStore {
   }
 }
 
-async function backup(opener: Opener, database: object, path: string, options: Options): Promise<unknown> {
-  const { source = 'main', target = 'main', rate = 100, progress } = options;
-  const sourceConnection = getConnection(database);
-  const backupJob = connect(opener, path, false, 0).startBackup(sourceConnection, String(source), String(target));
+async function backup(
+  opener: Opener,
+  sourceConnection: Connection,
+  path: string,
+  options: ReturnType<typeof parseBackupOptions>,
+): Promise<unknown> {
+  const { source, target, rate, progress } = options;
+  const backupJob = connect(opener, path, false, 0).startBackup(sourceConnection, source, target);
   try {
     for (;;) {
       await new Promise<void>((resolve) => sourceConnection.owner.host.setTimer(100, resolve));
-      const { isDone, ...pages } = backupJob.transfer(Number(rate));
+      const { isDone, ...pages } = backupJob.transfer(rate);
       if (isDone) return pages.totalPages;
-      if (typeof progress === 'function' && pages.remainingPages !== 0) progress(pages);
+      if (pages.remainingPages !== 0) progress?.(pages);
     }
   } finally {
     backupJob.close();
   }
 }
 
-function connect(opener: Opener, path: string, isReadOnly: boolean, timeoutMs: number): Connection {
+function connect(
+  opener: Opener,
+  path: string,
+  isReadOnly: boolean,
+  timeoutMs: number,
+  onStatementEnd = (_statement: Statement): void => {},
+): Connection {
   const { engine } = opener().vfs;
-  const driver = { createError: createSqliteError.bind(null, engine), usesNormalSyncInWal: false };
+  const driver = { createError: createSqliteError.bind(null, engine), usesNormalSyncInWal: false, onStatementEnd };
   const flags = OPEN.uri | (isReadOnly ? OPEN.readOnly : OPEN.readWrite | OPEN.create);
   return new Connection(opener, driver, path, flags, timeoutMs);
 }
@@ -416,11 +488,15 @@ function toJsValue(value: Value, keepsBigInts: boolean): unknown {
   throw nodeError('ERR_OUT_OF_RANGE', message, RangeError);
 }
 
+/** Unlike the other drivers, Node takes `undefined` as NULL, and an `ArrayBuffer` as a blob. */
+function toNodeSqlValue(value: unknown): Value | undefined {
+  return toSqlValue(types.isAnyArrayBuffer(value) ? new Uint8Array(value) : (value ?? null));
+}
+
 function toSqlParameter(value: unknown, index: number): Value {
-  const sqlValue = toSqlValue(typeof value === 'boolean' ? BigInt(value) : value);
+  const sqlValue = toNodeSqlValue(typeof value === 'boolean' ? BigInt(value) : value);
   if (sqlValue !== undefined) return sqlValue;
-  if (typeof value === 'bigint')
-    throw nodeError('ERR_INVALID_ARG_VALUE', 'BigInt value is too large to bind.', TypeError);
+  if (typeof value === 'bigint') throw invalidValueError('BigInt value is too large to bind.');
   throw nodeError(
     'ERR_INVALID_ARG_TYPE',
     `Provided value cannot be bound to SQLite parameter ${index + 1}.`,
@@ -429,7 +505,7 @@ function toSqlParameter(value: unknown, index: number): Value {
 }
 
 function toSqlResult(value: unknown): Value {
-  const sqlValue = toSqlValue(value ?? null);
+  const sqlValue = toNodeSqlValue(value);
   if (sqlValue !== undefined) return sqlValue;
   let message = 'Returned JavaScript value cannot be converted to a SQLite value';
   if (typeof value === 'bigint') message = 'BigInt value is too large for SQLite';
@@ -454,6 +530,31 @@ function parseFunctionDefinition(name: unknown, options: unknown, arity: number)
   return { definition, toJsArg: (value: Value) => toJsValue(value, flags.useBigIntArguments) };
 }
 
+function parseBackupOptions(options: unknown) {
+  const { source = 'main', target = 'main', rate = 100, progress } = requireOptions(options);
+  if (!Number.isInteger(rate)) throw invalidArgumentError('options.rate', 'an integer');
+  if (progress !== undefined && typeof progress !== 'function')
+    throw invalidArgumentError('options.progress', 'a function');
+  return {
+    source: requireString('options.source', source),
+    target: requireString('options.target', target),
+    rate: requirePositiveInteger('options.rate', rate as number),
+    progress,
+  };
+}
+
+function joinTemplate(parts: unknown): string {
+  if (!Array.isArray(parts))
+    throw nodeError(
+      'ERR_INVALID_ARG_TYPE',
+      'First argument must be an array of strings (template literal).',
+      TypeError,
+    );
+  if (parts.some((part) => typeof part !== 'string'))
+    throw nodeError('ERR_INVALID_ARG_TYPE', 'Template literal parts must be strings.', TypeError);
+  return parts.join('?');
+}
+
 function parsePath(input: unknown): string {
   let path = input instanceof Uint8Array ? Buffer.from(input).toString() : input;
   if (input instanceof URL) path = input.search === '' ? urlToSimulatedPath(input) : input.href;
@@ -462,12 +563,22 @@ function parsePath(input: unknown): string {
 }
 
 function parseFlags<Flags extends Record<string, boolean>>(options: unknown, defaults: Flags): Flags {
-  if (typeof options !== 'object' || options === null) throw invalidArgumentError('options', 'an object');
+  const values = requireOptions(options);
   const flags = Object.entries(defaults).map(([name, defaultValue]) => {
-    const value = Reflect.get(options, name);
+    const value = values[name];
     return [name, value === undefined ? defaultValue : requireBoolean(`options.${name}`, value)];
   });
   return Object.fromEntries(flags);
+}
+
+function requireOptions(options: unknown): Options {
+  if (typeof options !== 'object' || options === null) throw invalidArgumentError('options', 'an object');
+  return options as Options;
+}
+
+function requirePositiveInteger(name: string, value: number): number {
+  if (Number.isInteger(value) && value > 0) return value;
+  throw nodeError('ERR_OUT_OF_RANGE', `The "${name}" argument must be a positive integer.`, RangeError);
 }
 
 function requireBoolean(name: string, value: unknown): boolean {
@@ -487,6 +598,10 @@ function createSqliteError(engine: Connection['engine'], errcode: number, messag
 
 function invalidArgumentError(name: string, expected: string): Error {
   return nodeError('ERR_INVALID_ARG_TYPE', `The "${name}" argument must be ${expected}.`, TypeError);
+}
+
+function invalidValueError(message: string): Error {
+  return nodeError('ERR_INVALID_ARG_VALUE', message, TypeError);
 }
 
 function invalidStateError(message: string): Error {
