@@ -50,7 +50,7 @@ describe.runIf(process.platform === 'linux')('file watching and globbing on Linu
         const show = (found) => console.log(found.map((each) => relative('.', each.name ? join(each.parentPath, each.name) : each)).sort().join());
         for (const pattern of ['*', '**', '**/*.js', 'src/**', '*/', '.*', './src/*.{js,txt}', '{lib,src/deep}/?.js', 'src/{1..2}.txt', '[ab].+(js|ts)', 'src/../a.js', 'none/*', ['a.js', '*.js'], process.cwd() + '/*/*.js']) show(fs.globSync(pattern));
         console.log(fs.globSync('*.js', { cwd: 'src' }));
-        if (parseInt(process.versions.node) > 22) show(fs.globSync('**/*.js', { exclude: ['src/deep/**', 'lib'] }));
+        show(fs.globSync('**/*.js', { exclude: ['src/deep/**', 'lib'] }));
         show(await Array.fromAsync(fs.promises.glob('**/*.js', { withFileTypes: true, exclude: ({ name }) => name === 'deep' })));
         fs.glob('*.ts', console.log);`,
       'statfs reports free space': `
