@@ -403,7 +403,10 @@ describe('verifyDeterminism', () => {
     expect(await runAndReport(createRecorderClass(() => Date.now()))).toMatch(/entry \d+, apply called Date\.now\(\)/);
     expect(await runAndReport(createRecorderClass(() => new Date()))).toMatch(/apply called new Date\(\)/);
     expect(await runAndReport(createRecorderClass(() => Math.random()))).toMatch(/apply called Math\.random\(\)/);
+    const readsToday = createRecorderClass(() => Temporal.Now.plainDateISO('UTC').toString());
+    expect(await runAndReport(readsToday)).toMatch(/apply called Temporal\.Now\.plainDateISO\(\)/);
     expect(Date.now()).toBeGreaterThan(0);
+    expect(Temporal.Now.instant().epochMilliseconds).toBeGreaterThan(0);
   });
 
   it('detects a command that returns different results when it is applied twice', async () => {
