@@ -1,12 +1,9 @@
-import crypto from 'node:crypto';
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
 import { compareWithNode } from '../comparison/compare.test-support.ts';
 import { runProgram } from '../run-program.test-support.ts';
 
-/** The simulator computes a real Argon2 hash with `node:crypto`, which can do that since Node 24.7. */
-const HAS_ARGON2 = 'argon2Sync' in crypto;
 const { resolve } = createRequire(import.meta.url);
 const prelude = `import bcrypt from ${JSON.stringify(pathToFileURL(resolve('bcrypt')))}; import argon2 from ${JSON.stringify(pathToFileURL(resolve('argon2')))};
   const show = async (...calls) => { for (const call of calls) console.log(await (async () => call())().catch(({ message }) => message)); };`;
@@ -24,10 +21,8 @@ compareWithNode(
     'a salt from outside the simulator produces the real hash': `
       const hash = await bcrypt.hash('secret', '$2b$04$abcdefghijklmnopqrstuu');
       console.log(hash, await bcrypt.compare('secret', hash), await bcrypt.compare('wrong', hash));
-      if (${HAS_ARGON2}) {
-        const other = await argon2.hash('secret', { salt: Buffer.alloc(16), memoryCost: 1024, secret: Buffer.from('pepper') });
-        console.log(other, await argon2.verify(other, 'secret'));
-      }`,
+      const other = await argon2.hash('secret', { salt: Buffer.alloc(16), memoryCost: 1024, secret: Buffer.from('pepper') });
+      console.log(other, await argon2.verify(other, 'secret'));`,
     'argon2 accepts only the right password and secret': `
       const options = { memoryCost: 1024, secret: Buffer.from('pepper'), type: argon2.argon2i };
       const hash = await argon2.hash('secret', options);

@@ -128,8 +128,8 @@ function argon2({ password, salt, secret, data, hashLength, m, t, p, type, versi
   const digest = digestParts([password, salt, secret, data, [hashLength, m, t, p, type, version].join()], hashLength);
   if (salt.toString('latin1').startsWith(SALT_MARKER)) return digest;
   const algorithm = ARGON2_TYPES[type];
-  if (algorithm === undefined || version !== ARGON2_VERSION || !('argon2Sync' in crypto)) {
-    const reason = 'computing it requires Argon2 version 19 and Node 24.7 or later';
+  if (algorithm === undefined || version !== ARGON2_VERSION) {
+    const reason = 'computing it requires Argon2 version 19';
     throw new NotSimulated('An Argon2 hash from outside the simulator', reason, 'Create the user in the simulator');
   }
   const costs = { memory: m, passes: t, parallelism: p, tagLength: hashLength };
