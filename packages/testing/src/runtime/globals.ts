@@ -8,6 +8,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { Clock } from '../node/clock.ts';
 import { createCryptoModule } from '../node/crypto/module.ts';
 import { notSimulated } from '../node/not-simulated.ts';
+import { createTemporalNow } from '../node/realm/intrinsics.ts';
 import { ThreadPool } from '../node/thread-pool.ts';
 import { CURRENT_SIMULATION } from './drive.ts';
 import type { Host } from './host.ts';
@@ -44,6 +45,7 @@ function createSimulatedGlobals(host: Host) {
     promises: clock.getPromiseApi(),
     now: () => clock.now(),
     wallMs: () => clock.wallMs(),
+    temporalNow: createTemporalNow(clock),
     hrtime: clock.hrtime.bind(clock),
     hrtimeBigint: () => clock.hrtimeBigint(),
     uptime: () => clock.now() / 1_000,
@@ -54,7 +56,8 @@ function createSimulatedGlobals(host: Host) {
   };
 }
 
-const RANDOM_FUNCTIONS = ['randomBytes', 'randomFill', 'randomFillSync', 'randomInt', 'randomUUID'];
+const RANDOM_FUNCTIONS = ['randomBytes', 'randomFill', 'randomFillSync', 'randomInt', 'randomUUID', 'randomUUIDv7'];
+const TEMPORAL_NOW_FUNCTIONS = ['instant', 'plainDateISO', 'plainDateTimeISO', 'plainTimeISO', 'zonedDateTimeISO'];
 const IO_MODULES = ['child_process', 'dns', 'dns/promises', 'fs', 'fs/promises', 'http', 'https', 'net', 'tls'];
 
 /**
@@ -102,6 +105,11 @@ export function routeGlobals(): void {
     apply: () => new Date().toString(),
   });
   RealDate.prototype.constructor = Date;
+  if ('Temporal' in globalThis)
+    for (const name of TEMPORAL_NOW_FUNCTIONS) intercept(Temporal.Now, name, ({ temporalNow }) => temporalNow[name]);
+  // Node's implementations read libuv's clock and set real timers.
+  for (const name of ['debounce', 'throttle'])
+    intercept(process.getBuiltinModule('node:util'), name, () => notSimulated(`node:util.${name}`));
   intercept(globalThis, 'fetch', ({ fetch }) => fetch);
   for (const name of IO_MODULES) rejectAsyncCalls(name);
   patchBlobStream();
@@ -109,12 +117,12 @@ export function routeGlobals(): void {
 }
 
 /**
- * Replaces `Blob.stream()`, which `fetch` bodies use, with a version that yields all bytes as one chunk. Node's version
- * waits for a real event-loop iteration after each chunk. During a simulation, the replacement applies to all blobs,
+ * Replaces `Blob.stream()`, which `fetch` bodies use, and `Blob.textStream()` to yield one chunk. Node's versions
+ * wait for a real event-loop iteration after each chunk. During a simulation, the replacement applies to all blobs,
  * not only to those of members, because Node creates blobs internally in many places.
  */
 function patchBlobStream(): void {
-  const { stream: realDescriptor } = Object.getOwnPropertyDescriptors(Blob.prototype);
+  const { stream: realDescriptor, textStream: realTextDescriptor } = Object.getOwnPropertyDescriptors(Blob.prototype);
   function stream(this: Blob): ReadableStream {
     if (!(CURRENT_SIMULATION in globalThis))
       return Reflect.apply(realDescriptor.value as () => ReadableStream, this, []);
@@ -126,6 +134,11 @@ function patchBlobStream(): void {
     return new ReadableStream({ type: 'bytes', pull });
   }
   Object.defineProperty(Blob.prototype, 'stream', { ...realDescriptor, value: stream });
+  function textStream(this: Blob): ReadableStream {
+    if (CURRENT_SIMULATION in globalThis) return stream.call(this).pipeThrough(new TextDecoderStream());
+    return Reflect.apply(realTextDescriptor?.value as () => ReadableStream, this, []);
+  }
+  Object.defineProperty(Blob.prototype, 'textStream', { ...realTextDescriptor, value: textStream });
 }
 
 /** Makes a module's asynchronous functions throw inside members. Synchronous functions may still read files. */
@@ -142,6 +155,8 @@ function rejectAsyncCalls(module: string): void {
 /** Dispatches `target[name]` to the simulated function inside members, and to the real one elsewhere. */
 function intercept(target: object, name: string, selectSimulated: (simulated: SimulatedGlobals) => unknown): void {
   const real = Reflect.get(target, name) as (...args: unknown[]) => unknown;
+  // Bun and Deno lack some of Node's functions.
+  if (!(name in target)) return;
   function routed(this: unknown, ...args: unknown[]): unknown {
     const simulated = memberGlobals.getStore();
     return Reflect.apply(simulated === undefined ? real : (selectSimulated(simulated) as typeof real), this, args);

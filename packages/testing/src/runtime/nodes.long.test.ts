@@ -1,7 +1,7 @@
-import { randomFill, randomInt, randomUUID } from 'node:crypto';
+import nodeCrypto, { randomFill, randomInt, randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { scheduler, setTimeout as wait } from 'node:timers/promises';
-import { promisify } from 'node:util';
+import util, { promisify } from 'node:util';
 import { deflate } from 'node:zlib';
 import {
   type ClientOperation,
@@ -234,6 +234,9 @@ describe('a simulated node', () => {
         const random = [
           Math.random(),
           randomUUID(),
+          Reflect.apply(Reflect.get(nodeCrypto, 'randomUUIDv7'), null, []),
+          Temporal.Now.instant().toString(),
+          Temporal.Now.plainDateTimeISO('UTC').toString(),
           await promisify(randomInt)(99),
           await promisify(randomFill)(Buffer.alloc(4)),
         ];
@@ -263,6 +266,16 @@ describe('a simulated node', () => {
       }),
     );
     await expect(runWithZlib).rejects.toThrow(/something real/);
+  });
+
+  test('cannot use util.debounce, whose timer is a real one', async () => {
+    const { violation } = await runAskWorkload((node) =>
+      node.on(
+        'ask',
+        Reflect.get(util, 'debounce')(() => ({}), 10),
+      ),
+    );
+    expect(violation?.sentence).toContain('node:util.debounce is not simulated');
   });
 
   test('cannot send to a node that does not exist', async () => {

@@ -15,6 +15,7 @@ const REFLECT_FUNCTIONS = [
 ];
 
 const MATH_DESCRIPTORS = Object.getOwnPropertyDescriptors(Math);
+/** Undefined in builds of Node without Temporal. */
 const TEMPORAL = Reflect.get(globalThis, 'Temporal');
 
 /** The global names that `createIntrinsics` provides. */
@@ -44,7 +45,9 @@ export function createIntrinsics(host: Host, realm: Realm, getGlobals: () => Exp
     Intl: createOverlay(Intl, { DateTimeFormat: createDateTimeFormat(clock) }),
     Math: createMath(host),
     Reflect: createReflect(),
-    ...(TEMPORAL && { Temporal: createOverlay(TEMPORAL, { Now: createTemporalNow(clock) }) }),
+    ...(TEMPORAL && {
+      Temporal: createOverlay(TEMPORAL, { Now: createOverlay(TEMPORAL.Now, createTemporalNow(clock)) }),
+    }),
   };
 }
 
@@ -116,17 +119,18 @@ function createDateTimeFormat(clock: Clock): unknown {
   });
 }
 
-function createTemporalNow(clock: Clock): object {
+/** Returns the functions of `Temporal.Now` that read the clock. */
+export function createTemporalNow(clock: Clock): Exports {
   const instant = () => TEMPORAL.Instant.fromEpochMilliseconds(clock.wallMs());
   const zonedDateTime = (zone = new Intl.DateTimeFormat().resolvedOptions().timeZone) =>
     instant().toZonedDateTimeISO(zone);
-  return createOverlay(TEMPORAL.Now, {
+  return {
     instant,
     zonedDateTimeISO: zonedDateTime,
     plainDateISO: (zone?: string) => zonedDateTime(zone).toPlainDate(),
     plainDateTimeISO: (zone?: string) => zonedDateTime(zone).toPlainDateTime(),
     plainTimeISO: (zone?: string) => zonedDateTime(zone).toPlainTime(),
-  });
+  };
 }
 
 /** Wraps a constructor such as `Function`, so that the functions it compiles see the process's globals. */
