@@ -44,24 +44,34 @@ const stubModules = new Map<string, Exports>();
  * simulated throws `NotSimulated`.
  */
 export function withStubs(name: string, simulatedExports: Exports): Record<string, unknown> {
-  let stubs = stubModules.get(name);
-  if (stubs === undefined) {
-    stubs = stubExports(name, getRealModule(name), new Set());
-    stubModules.set(name, stubs);
-  }
-  return { ...stubs, ...simulatedExports };
+  return { ...getModuleStubs(name), ...simulatedExports };
+}
+
+function getModuleStubs(name: string): Exports {
+  return stubModules.getOrInsertComputed(name, () => stubExports(name, getRealModule(name), new Set()));
+}
+
+/** Adds a stub to a simulated object for each function that it lacks. `stubs` defaults to those of the module `name`. */
+export function addMissingStubs<T extends object>(name: string, simulated: T, stubs = getModuleStubs(name)): T {
+  for (const key in stubs)
+    if (!(key in simulated) && typeof stubs[key] === 'function') Reflect.set(simulated, key, stubs[key]);
+  return simulated;
+}
+
+/** Returns a stand-in for a real function, class or object. Its methods throw `NotSimulated`, and its constants stay. */
+export function createStub(apiName: string, real: unknown, seen = new Set<unknown>()): unknown {
+  if (typeof real === 'function') return Object.assign(notSimulated(apiName), stubMethods(apiName, real));
+  if (typeof real !== 'object' || real === null || Array.isArray(real)) return real;
+  return { ...stubMethods(apiName, real), ...stubExports(apiName, real, seen) };
 }
 
 function stubExports(name: string, realObject: object, seen: Set<unknown>): Exports {
   seen.add(realObject);
   const exports: Record<string, unknown> = {};
   for (const [key, value] of Object.entries(realObject)) {
-    const apiName = `${name}.${key}`;
-    if (typeof value === 'function') exports[key] = notSimulated(apiName);
     // Skip caches such as `Module._cache`, because copying the real process's cached modules would run their getters.
-    else if (/^_\w*[cC]ache$/.test(key)) exports[key] = {};
-    else if (typeof value !== 'object' || value === null || Array.isArray(value)) exports[key] = value;
-    else if (!seen.has(value)) exports[key] = stubExports(apiName, value, seen);
+    if (typeof value !== 'function' && /^_\w*[cC]ache$/.test(key)) exports[key] = {};
+    else if (typeof value === 'function' || !seen.has(value)) exports[key] = createStub(`${name}.${key}`, value, seen);
     // Nested objects are shared by all processes, so changes to them must be tracked.
     if (typeof exports[key] === 'object') watchObject(exports[key]);
   }
@@ -71,7 +81,8 @@ function stubExports(name: string, realObject: object, seen: Set<unknown>): Expo
 /** Returns one stub per method of this object. Each stub throws `NotSimulated`. */
 export function stubMethods(apiName: string, realObject: object): Exports {
   const methods: Record<string, unknown> = {};
-  for (let owner = realObject; owner !== Object.prototype && owner !== null; owner = Object.getPrototypeOf(owner)) {
+  const roots: unknown[] = [Function.prototype, Object.prototype, null];
+  for (let owner = realObject; !roots.includes(owner); owner = Object.getPrototypeOf(owner)) {
     for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
       if (typeof value === 'function' && name !== 'constructor') methods[name] = notSimulated(`${apiName}.${name}`);
     }

@@ -5,7 +5,9 @@
 import real from 'node:perf_hooks';
 import type { Clock } from './clock.ts';
 import { invalidTypeError, nodeError } from './errors.ts';
-import { type Exports, withStubs } from './not-simulated.ts';
+import { addMissingStubs, type Exports, stubMethods, withStubs } from './not-simulated.ts';
+
+const PERFORMANCE_STUBS = stubMethods('performance', real.performance);
 
 class PerformanceEntry {
   readonly name: string;
@@ -95,14 +97,31 @@ export function createPerfHooks(clock: Clock): Exports {
     clearResourceTimings: () => {},
     setResourceTimingBufferSize: () => {},
   });
+  addMissingStubs('performance', performance, PERFORMANCE_STUBS);
   return withStubs('node:perf_hooks', {
     ...{ PerformanceEntry, PerformanceMark, PerformanceMeasure, PerformanceObserverEntryList },
     ...{ eventLoopUtilization, performance, timerify },
     PerformanceObserver: createObserverClass(clock, timeline),
-    createHistogram: real.createHistogram,
+    createHistogram: (options?: real.CreateHistogramOptions) => createHistogram(clock, options),
     monitorEventLoopDelay: (options?: { readonly resolution?: number }) =>
       createDelayMonitor(clock, options?.resolution),
   });
+}
+
+/** Creates a real histogram whose `recordDelta` reads the member's clock. */
+function createHistogram(clock: Clock, options?: real.CreateHistogramOptions): real.RecordableHistogram {
+  const histogram = real.createHistogram(options);
+  let lastNs: bigint | null = null;
+  const recordDelta = (): void => {
+    const nowNs = clock.hrtimeBigint();
+    if (lastNs !== null) histogram.record(Math.max(1, Number(nowNs - lastNs)));
+    lastNs = nowNs;
+  };
+  const reset = (): void => {
+    lastNs = null;
+    Object.getPrototypeOf(histogram).reset.call(histogram);
+  };
+  return Object.assign(histogram, { recordDelta, reset });
 }
 
 function publish(timeline: Timeline, entry: PerformanceEntry): PerformanceEntry {

@@ -144,7 +144,11 @@ export function createConsole(clock: Clock, { stdout }: Process): Console {
     timeLog(label);
     timerStartsMs.delete(label);
   };
-  return Object.assign(console, { Console, time, timeEnd, timeLog });
+  // In Node, these methods have an effect only in a debugger.
+  const ignore = (): void => {};
+  const createTask = () => ({ run: (task: () => unknown) => task() });
+  const inspectorMethods = { createTask, profile: ignore, profileEnd: ignore, timeStamp: ignore };
+  return Object.assign(console, { Console, time, timeEnd, timeLog }, inspectorMethods);
 }
 
 /** Returns `node:util` with a `parseArgs` that reads the simulated process's arguments instead of the real ones. */

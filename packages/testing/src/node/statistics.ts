@@ -10,6 +10,7 @@ const FREE_MEMORY = 1_024 * MIB;
 const MEMORY = { rss: 64 * MIB, heapTotal: 32 * MIB, heapUsed: 16 * MIB, external: 0, arrayBuffers: 0 };
 const KERNEL = { name: 'Linux', release: '6.0.0', version: '#1 SMP' };
 const MACHINE = process.arch === 'arm64' ? 'aarch64' : 'x86_64';
+const NAVIGATOR_STUBS = stubMethods('navigator', Reflect.get(globalThis, 'navigator') ?? {});
 
 const cpus = () => [{ model: 'simulated', speed: 0, times: { user: 0, nice: 0, sys: 0, idle: 0, irq: 0 } }];
 
@@ -46,7 +47,7 @@ export function createOsFunctions(clock: Clock): Exports {
 
 export function createNavigator(): object {
   const { platform, userAgent } = Reflect.get(globalThis, 'navigator') ?? {};
-  return { hardwareConcurrency: 1, language: 'en-US', languages: ['en-US'], platform, userAgent };
+  return { ...NAVIGATOR_STUBS, hardwareConcurrency: 1, language: 'en-US', languages: ['en-US'], platform, userAgent };
 }
 
 /** Returns the resource-usage functions of `process`. */
@@ -118,6 +119,9 @@ export function createV8Module(): Exports {
       used_heap_size: MEMORY.heapUsed,
       heap_size_limit: TOTAL_MEMORY,
     }),
-    startupSnapshot: { ...v8.startupSnapshot },
+    startupSnapshot: {
+      ...stubMethods('node:v8.startupSnapshot', v8.startupSnapshot),
+      isBuildingSnapshot: v8.startupSnapshot.isBuildingSnapshot,
+    },
   });
 }

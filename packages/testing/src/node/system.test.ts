@@ -105,6 +105,19 @@ it('gives each member its own globals, modules, arguments and environment', asyn
   expect(globalThis).not.toHaveProperty('shared');
 });
 
+it('gives each member its own sessionStorage, and no localStorage', async () => {
+  const { lines } = await runProgram(
+    `
+      sessionStorage.setItem('starts', Number(sessionStorage.getItem('starts')) + 1);
+      globalThis.sessionStorage.other = 5;
+      console.log(JSON.stringify(sessionStorage), sessionStorage.length, sessionStorage instanceof Storage, localStorage);
+    `,
+    { members: 2 },
+  );
+  expect(sorted(lines)).toEqual([1, 2].map((member) => `${member}: {"starts":"1","other":"5"} 2 true undefined`));
+  expect(sessionStorage.length).toBe(0);
+});
+
 describe('an API that would act on the real system', () => {
   it.each([
     [`import { execFile } from 'node:child_process';\nexecFile('ls');`, 'node:child_process.execFile', 2],
@@ -117,6 +130,10 @@ describe('an API that would act on the real system', () => {
     [`process.report.writeReport();`, 'process.report.writeReport', 1],
     [`process.env.TZ = 'Antarctica/Troll';`, "process.env.TZ = 'Antarctica/Troll'", 1],
     [`Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);`, 'Atomics.wait', 1],
+    [`require('zlib').ZipFile.openSync('a.zip', { writable: true });`, 'node:zlib.ZipFile.openSync', 1],
+    [`import { createZipArchive } from 'node:zlib';\ncreateZipArchive([]);`, 'node:zlib.createZipArchive', 2],
+    [`import { debounce } from 'node:util';\ndebounce(() => {}, 1);`, 'node:util.debounce', 2],
+    [`require('worker_threads').locks.request('a', () => {});`, 'node:worker_threads.locks.request', 1],
     [`\nnew EventSource('http://localhost');`, 'EventSource', 2],
   ])('is rejected with its name and the calling line: %s', async (source, name, line) => {
     const { report } = await runProgram(source);
@@ -158,6 +175,20 @@ describe('a program runs as in Node:', () => {
         console.log(import.meta.main, basename(import.meta.filename), import.meta.unknown);
       `,
       ['ERR_MODULE_NOT_FOUND', 'true program.ts undefined'],
+    ],
+    [
+      'it reads a blob as a stream of text',
+      `console.log((await Array.fromAsync(new Blob(['a', 'é']).textStream())).join(''));`,
+      ['aé'],
+    ],
+    [
+      'a histogram records virtual time between calls',
+      `
+        const histogram = require('perf_hooks').createHistogram();
+        histogram.recordDelta();
+        setTimeout(() => (histogram.recordDelta(), console.log(Math.round(histogram.max / 1e6))), 200);
+      `,
+      ['200'],
     ],
     ['require.main is the entry module', `console.log(require.main === module);`, ['true']],
     [

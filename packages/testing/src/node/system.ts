@@ -5,6 +5,7 @@ import { createOpener, type Opener } from '../databases/sqlite/connection.ts';
 import { createNodeSqlite } from '../databases/sqlite/node-sqlite.ts';
 import { routeGlobals } from '../runtime/globals.ts';
 import type { Host } from '../runtime/host.ts';
+import { refuseUnlistedApis, refuseUnlistedExports } from './allowed-apis.ts';
 import { Clock, TIMER_CLASSES } from './clock.ts';
 import { createCryptoModule, createWebCrypto } from './crypto/module.ts';
 import { createFsPromises } from './files/file-handle.ts';
@@ -17,7 +18,7 @@ import { createOsNetworkFunctions } from './network/dns.ts';
 import { createFetch } from './network/fetch.ts';
 import { createNetworkModuleFactories } from './network/modules.ts';
 import { createWebSocketClass } from './network/websocket.ts';
-import { type Exports, getRealModule, notSimulated, withStubs } from './not-simulated.ts';
+import { addMissingStubs, type Exports, getRealModule, notSimulated, withStubs } from './not-simulated.ts';
 import { createPerfHooks } from './performance.ts';
 import { createConsole, createProcess, createUtilModule, type StartOptions } from './process.ts';
 import { GlobalScope } from './realm/global-object.ts';
@@ -28,6 +29,7 @@ import { watchMembers, watchObject } from './realm/snapshots.ts';
 import type { Simulator } from './simulator-global.ts';
 import { createNavigator, createOsFunctions, createV8Module } from './statistics.ts';
 import { ThreadPool } from './thread-pool.ts';
+import { createStorageGlobals } from './web-storage.ts';
 import { createCompressionStreams, createWebAssembly, createZlibModule } from './zlib-and-wasm.ts';
 
 /**
@@ -114,12 +116,14 @@ export const GLOBALS = [
   'console',
   'crypto',
   'fetch',
+  'localStorage',
   'MessageChannel',
   'MessagePort',
   'navigator',
   ...PERF_HOOKS_GLOBALS,
   'polder',
   'process',
+  'sessionStorage',
   'WebSocket',
   ...UNSUPPORTED_GLOBALS,
   'global',
@@ -145,8 +149,7 @@ export function createSystem(context: Context, options: StartOptions, machineApi
     diagnostics_channel: () => createDiagnosticsChannelModule(realm),
     fs: () => createFsModule(context, files, loadBuiltin('fs/promises')),
     'fs/promises': () => createFsPromises(context, files),
-    // The module loader replaces this with a complete implementation.
-    module: () => withStubs('node:module', { builtinModules, isBuiltin }),
+    module: () => withStubs('node:module', { builtinModules, isBuiltin }), // The loader replaces this.
     inspector: () => withStubs('node:inspector', { url: () => undefined }),
     os: () => withStubs('node:os', { ...createOsFunctions(clock), ...createOsNetworkFunctions(context) }),
     path: () => createPathModule(() => files.kernel.cwd()),
@@ -171,6 +174,7 @@ export function createSystem(context: Context, options: StartOptions, machineApi
     ...machineApis.globals,
     ...timers,
     ...compressionStreams,
+    ...createStorageGlobals(),
     ...createIntrinsics(host, realm, () => scope.bindings().byName),
     ...Object.fromEntries(PERF_HOOKS_GLOBALS.map((name) => [name, (loadBuiltin('perf_hooks') as Exports)[name]])),
     ...Object.fromEntries(UNSUPPORTED_GLOBALS.map((name) => [name, notSimulated(name)])),
@@ -202,6 +206,7 @@ function createRealm({ handles, host }: Context, clock: Clock): Realm {
     areBuiltinsPatched = true;
     routeGlobals();
     interceptBuiltins();
+    refuseUnlistedApis(GLOBALS);
     watchBuiltins();
     for (const timerClass of TIMER_CLASSES) watchObject(timerClass);
   }
@@ -219,9 +224,12 @@ function createBuiltinLoader(factories: Readonly<Record<string, () => unknown>>)
     const exports = PURE_MODULES.has(bareName)
       ? loadReal()
       : (factories[bareName]?.() ?? withStubs(`node:${bareName}`, {}));
+    // `process` has its own stubs, which leave out the methods of a child process.
+    if (!PURE_MODULES.has(bareName) && bareName !== 'process') addMissingStubs(`node:${bareName}`, exports as object);
     loaded.set(bareName, exports);
     if (!watchedModules.has(bareName)) {
       watchedModules.add(bareName);
+      refuseUnlistedExports(`node:${bareName}`);
       if (PURE_MODULES.has(bareName)) watchObject(exports);
       watchMembers(exports as object, loadReal());
     }

@@ -3,6 +3,7 @@
  */
 import { Duplex, type Transform } from 'node:stream';
 import zlib from 'node:zlib';
+import { ZLIB_FORMATS } from './allowed-apis.ts';
 import { invalidTypeError, nodeError } from './errors.ts';
 import type { Exports } from './not-simulated.ts';
 import type { ThreadPool } from './thread-pool.ts';
@@ -60,9 +61,9 @@ function callbackify(pool: ThreadPool, compute: AnyFunction): AnyFunction {
 export function createZlibModule(pool: ThreadPool): Exports {
   const realApi: Exports = { ...zlib };
   const overrides: Record<string, unknown> = {};
-  for (const [name, value] of Object.entries(realApi)) {
-    if (`${name}Sync` in realApi) overrides[name] = callbackify(pool, realApi[`${name}Sync`] as AnyFunction);
-    if (!(`create${name}` in realApi)) continue;
+  for (const { className: name, functionName } of ZLIB_FORMATS) {
+    const value = realApi[name];
+    overrides[functionName] = callbackify(pool, realApi[`${functionName}Sync`] as AnyFunction);
     overrides[`create${name}`] = (options: unknown) =>
       useSimulatedPool(pool, Reflect.construct(value as AnyFunction, [options]));
     overrides[name] = new Proxy(value as AnyFunction, {

@@ -4,7 +4,7 @@ import { Writable } from 'node:stream';
 import { promisify } from 'node:util';
 import type { Host } from '../../runtime/host.ts';
 import { parseInteger } from '../files/arguments.ts';
-import { type Exports, withStubs } from '../not-simulated.ts';
+import { type Exports, stubMethods, withStubs } from '../not-simulated.ts';
 import type { ThreadPool, WorkKind } from '../thread-pool.ts';
 import { generatePoint, generatePrivateKey, type KeyPairOptions, publicEncrypt, sign } from './asymmetric.ts';
 import { fillRandom, formatUuid, randomBuffer } from './random.ts';
@@ -19,6 +19,7 @@ const PURE_EXPORTS = [
   ...['createPrivateKey', 'createPublicKey', 'createSecretKey', 'privateDecrypt', 'privateEncrypt', 'publicDecrypt'],
   ...['getCipherInfo', 'getCiphers', 'getCurves', 'getFips', 'getHashes', 'secureHeapUsed'],
   ...['argon2Sync', 'checkPrimeSync', 'hkdfSync', 'pbkdf2Sync', 'scryptSync'],
+  ...['createMac', 'getMacs', 'parsePKCS12'],
 ];
 
 /** Functions that Node runs on its thread pool. Each entry is `[name, name of the synchronous form, WorkKind]`. */
@@ -31,6 +32,8 @@ const POOLED_FUNCTIONS = [
   ['scrypt', 'scryptSync', 'passwordHash'],
   ['verify', 'verify', 'brief'],
 ] as const;
+
+const WEB_CRYPTO_STUBS = stubMethods('crypto', Object.getPrototypeOf(real.webcrypto));
 
 /** Wraps `compute` so that it accepts an optional trailing callback, which receives the result asynchronously. */
 function withCallback(pool: ThreadPool, compute: Compute, kind?: WorkKind): (...args: readonly unknown[]) => unknown {
@@ -46,6 +49,7 @@ function withCallback(pool: ThreadPool, compute: Compute, kind?: WorkKind): (...
 /** Returns the global `crypto`. */
 export function createWebCrypto(host: Host, pool: ThreadPool) {
   return {
+    ...WEB_CRYPTO_STUBS,
     getRandomValues: (view: ArrayBufferView) => fillRandom(host, view),
     randomUUID: () => formatUuid(randomBuffer(host, 16), 4),
     subtle: createSubtle(host, pool),
@@ -54,8 +58,8 @@ export function createWebCrypto(host: Host, pool: ThreadPool) {
 
 export function createCryptoModule(host: Host, pool: ThreadPool, webcrypto = createWebCrypto(host, pool)): Exports {
   const realExports = real as unknown as Record<string, Compute>;
-  const pureExports = PURE_EXPORTS.filter((name) => name in real).map((name) => [name, realExports[name]]);
-  const pooledExports = POOLED_FUNCTIONS.filter(([name]) => name in real).map(([name, syncName, kind]) => [
+  const pureExports = PURE_EXPORTS.map((name) => [name, realExports[name]]);
+  const pooledExports = POOLED_FUNCTIONS.map(([name, syncName, kind]) => [
     name,
     withCallback(pool, realExports[syncName] as Compute, kind),
   ]);
@@ -90,7 +94,7 @@ function createRandomFunctions(host: Host, pool: ThreadPool): Exports {
     randomBytes,
     pseudoRandomBytes: randomBytes,
     randomInt: withCallback(pool, pickInteger),
-    ...('randomUUIDv7' in real && { randomUUIDv7 }),
+    randomUUIDv7,
   };
 }
 

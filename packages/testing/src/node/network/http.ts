@@ -14,6 +14,14 @@ export type Scheme = 'http' | 'https';
 type AgentClass = new (options?: http.AgentOptions) => http.Agent;
 type OnResponse = (response: http.IncomingMessage) => void;
 
+/** The exports of `node:http` that do no I/O themselves. */
+const PURE_EXPORTS = Object.fromEntries(
+  [
+    ...['IncomingMessage', 'OutgoingMessage', 'ServerResponse', 'websocketMask', 'websocketUnmask'],
+    ...['isValidHeaderName', 'isValidHeaderValue', 'validateHeaderName', 'validateHeaderValue'],
+  ].map((name) => [name, Reflect.get(http, name)]),
+);
+
 /**
  * Creates an `Agent` class that opens simulated connections. It is a constructor function instead of a `class`, because
  * older packages inherit from it with `Agent.call(this)`.
@@ -58,15 +66,8 @@ export function createHttpModule(context: Context, scheme: Scheme): Exports {
     for (const listener of listeners) server.on('secureConnection', listener);
     server.on('tlsClientError', (error, socket) => server.emit('clientError', error, socket) || socket.destroy());
   });
-  const { IncomingMessage, OutgoingMessage, ServerResponse, validateHeaderName, validateHeaderValue } = http;
   const exports = withStubs(`node:${scheme}`, {
-    ...(scheme === 'http' && {
-      IncomingMessage,
-      OutgoingMessage,
-      ServerResponse,
-      validateHeaderName,
-      validateHeaderValue,
-    }),
+    ...(scheme === 'http' && PURE_EXPORTS),
     ...(scheme === 'http' && { ClientRequest: matchInstancesOf(ClientRequest, http.ClientRequest) }),
     Agent,
     Server,
