@@ -14,14 +14,7 @@ export const KNOWN_DIFFERENCES: Readonly<Record<string, readonly string[]>> = {
     ...['net-socket-connecting', 'net-socket-no-halfopen-enforcer', 'net-socket-write-after-close'],
     ...['net-timeout-no-handle', 'timers-timeout-to-interval', 'timers-unref'],
   ],
-  'Warnings emitted by Node itself do not reach the simulated process.': [
-    ...[
-      'fs-read-stream-patch-open',
-      'fs-rmdir-recursive-sync-warns-not-found',
-      'fs-rmdir-recursive-sync-warns-on-file',
-    ],
-    ...['fs-rmdir-recursive-warns-not-found', 'fs-rmdir-recursive-warns-on-file', 'http-timeout-client-warning'],
-  ],
+  'Warnings emitted by Node itself do not reach the simulated process.': ['http-timeout-client-warning'],
   "Node's own `zlib` was loaded before the test changed `buffer.kMaxLength`.": [
     'zlib-brotli-kmaxlength-rangeerror',
     'zlib-kmaxlength-rangeerror',
