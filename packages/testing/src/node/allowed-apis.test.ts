@@ -16,7 +16,6 @@ const REFUSED_APIS: Readonly<Record<string, string>> = {
   'node:console': 'context',
   'node:crypto': `DiffieHellman DiffieHellmanGroup ECDH Sign createDiffieHellman createDiffieHellmanGroup decapsulate
     encapsulate generatePrime generatePrimeSync getDiffieHellman prng rng setEngine setFips`,
-  'node:diagnostics_channel': 'BoundedChannel boundedChannel',
   'node:dns': DNS,
   'node:dns/promises': DNS,
   'node:fs': 'Utf8Stream mkdtempDisposableSync mkstemp mkstempSync openAsBlob openAsBlobSync symlink symlinkSync',
