@@ -58,7 +58,7 @@ export function measureDowntimes(options: TrialOptions): Downtimes {
   let repeated = 0;
   let clusterCount = 0;
   let runner: TrialRunner | null = null;
-  for (let completedTrials = 0; completedTrials < options.trials; ) {
+  for (let completedTrials = 0; completedTrials < options.trials;) {
     if (runner === null || runner.runCount === TRIALS_PER_CLUSTER) {
       runner = new TrialRunner(options.seed * 1_000 + ++clusterCount, options, random);
     }

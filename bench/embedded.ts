@@ -106,7 +106,7 @@ export async function measureSlice(
   const startMs = performance.now();
   const endMs = startMs + durationMs;
   const runProposer = async (): Promise<void> => {
-    for (let sentMs = performance.now(); sentMs < endMs; ) {
+    for (let sentMs = performance.now(); sentMs < endMs;) {
       await leader.write(VALUE);
       const nowMs = performance.now();
       latenciesMs.push(nowMs - sentMs);

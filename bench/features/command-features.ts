@@ -29,7 +29,7 @@ function drawHistory({ size, below }: Trial, shape: HistoryShape): string[] {
     { process: number; f: string; key: string; value: number | null; isApplied?: true }
   >();
   const processIds = times(shape.processes, (index) => index);
-  for (let started = 0; started < size || pending.size > 0; ) {
+  for (let started = 0; started < size || pending.size > 0;) {
     const index = below(shape.processes);
     const call = pending.get(index);
     if (call === undefined) {

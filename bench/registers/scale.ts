@@ -74,7 +74,7 @@ export async function measureScale(
   progress(`overwriting them until ${absent.name} has caught up, for at most ${minutes} min`);
   let overwrites = 0;
   let catchUpSeconds: number | null = null;
-  for (let seconds = 0; catchUpSeconds === null && seconds < minutes * 60; ) {
+  for (let seconds = 0; catchUpSeconds === null && seconds < minutes * 60;) {
     const slice = await load.run('eventual write', CALLERS, SLICE_MS);
     overwrites += slice.latenciesMs.length;
     seconds += slice.seconds;

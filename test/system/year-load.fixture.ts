@@ -46,7 +46,7 @@ async function write(): Promise<void> {
 async function check(): Promise<void> {
   const missingKeys = new Set(readFileSync(file, 'utf8').split('\n').filter(Boolean));
   const acknowledgedCount = missingKeys.size;
-  for (let from = 'jobs/'; ; ) {
+  for (let from = 'jobs/'; ;) {
     const { entries, more } = await store.range({ from, to: 'jobs0' }, { limit: PAGE_SIZE });
     for (const { key } of entries) missingKeys.delete(key);
     if (!more) break;

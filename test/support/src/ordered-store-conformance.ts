@@ -112,7 +112,7 @@ function checkRange({ store, model }: StoreUnderTest, from: Uint8Array, to: Uint
   const start = lowerBound(model, from);
   const expected = model.slice(start, Math.max(start, to === null ? model.length : lowerBound(model, to)));
   assert(store.count(from, to) === expected.length, 'count is the number of keys in the range');
-  for (let [next, totalCount] = [from as Uint8Array | null, 0]; next !== null; ) {
+  for (let [next, totalCount] = [from as Uint8Array | null, 0]; next !== null;) {
     const partialCount = store.countSome(next, to, limit + 1);
     totalCount += partialCount.count;
     next = partialCount.next;

@@ -43,7 +43,7 @@ export function generateStringHistory(
     else values.set(request.key, request.f === 'put' ? `${request.value}` : `${currentValue}${request.value}`);
   };
   for (let process = 0; process < clientCount; process++) invoke(process);
-  for (let responseCount = 0; inFlight.length > 0; ) {
+  for (let responseCount = 0; inFlight.length > 0;) {
     if (randomBelow(30) === 0) fastClient = randomBelow(clientCount);
     if (randomBelow(20) === 0) {
       apply(inFlight[randomBelow(inFlight.length)] as Request & { answer: string });

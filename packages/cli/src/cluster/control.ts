@@ -17,9 +17,7 @@ export type MemberAction = (typeof MEMBER_ACTIONS)[number];
  * `polder member` uses `join` to start the process of a new member, and `forget` to stop supervising a removed member.
  */
 export type ControlRequest =
-  | { readonly type: MemberAction }
-  | { readonly type: 'join'; readonly id: number }
-  | { readonly type: 'forget' };
+  { readonly type: MemberAction } | { readonly type: 'join'; readonly id: number } | { readonly type: 'forget' };
 
 const USAGE = `POST /members/<name>/<${MEMBER_ACTIONS.join('|')}|join/number|forget>`;
 const CONTROL_TIMEOUT_MS = 20_000;

@@ -67,7 +67,7 @@ export async function joinAsLearner(
  */
 export async function sendUntilKnown(send: () => Promise<number>, timeoutMs: number): Promise<number> {
   const deadlineMs = performance.now() + timeoutMs;
-  for (let unknownOutcome: UnknownMembershipOutcome | null = null; ; ) {
+  for (let unknownOutcome: UnknownMembershipOutcome | null = null; ;) {
     try {
       return await send();
     } catch (error) {

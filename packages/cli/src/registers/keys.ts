@@ -16,7 +16,7 @@ export type Send = (operation: RegisterOperation, request: object) => Promise<Re
 export type Entries = NonNullable<RegisterResponse['entries']>;
 
 export async function* listPages(send: Send, prefix: string): AsyncGenerator<Entries> {
-  for (let cursor: string | undefined = ''; cursor !== undefined; ) {
+  for (let cursor: string | undefined = ''; cursor !== undefined;) {
     const page: RegisterResponse = await send('range', { prefix, cursor });
     yield page.entries ?? [];
     cursor = page.cursor;

@@ -28,7 +28,7 @@ class FakeSystemd {
   takeNotifications(): string[] {
     const receive = this.#libc.func('long recv(int, void *, size_t, int)');
     const messages: string[] = [];
-    for (const buffer = Buffer.alloc(4_096); ; ) {
+    for (const buffer = Buffer.alloc(4_096); ;) {
       const length = Number(receive(this.#socket, buffer, buffer.length, MSG_DONTWAIT));
       if (length < 0) return messages;
       messages.push(buffer.toString('utf8', 0, length));

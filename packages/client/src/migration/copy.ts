@@ -106,7 +106,7 @@ class CopyJob {
     const { until, replace = false, raiseRevision = true } = this.#options;
     if (raiseRevision) await this.#target.checkRevisionGap(await this.#readSourceRevision());
     await this.#target.claim(this.#source, replace);
-    for (let comparisons = 0; comparisons < MAX_COMPARISONS; ) {
+    for (let comparisons = 0; comparisons < MAX_COMPARISONS;) {
       const revision = await this.#readSourceRevision();
       const comparison = await this.#compare();
       if (until?.aborted === false) {

@@ -33,7 +33,7 @@ export async function* mergeStreams<T>(
     );
   };
   for (const source of iterators.keys()) read(source);
-  for (let openCount = iterators.length; openCount > 0; ) {
+  for (let openCount = iterators.length; openCount > 0;) {
     await wakeUp.wait();
     for (const { source, unwrap } of settledReads.splice(0)) {
       let result: IteratorResult<T, void> | undefined = unwrap();

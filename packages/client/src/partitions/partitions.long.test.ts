@@ -69,7 +69,7 @@ describe('calls', () => {
     expect((await store.range({ prefix: '' })).entries.map((entry) => entry.key)).toEqual(keys);
     expect((await store.range({ prefix: '' }, { limit: 1 })).count).toBe(keys.length);
     const pagedKeys: string[] = [];
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       const page = await store.range({ from: `${pagedKeys.at(-1) ?? ''}\0` }, { limit: 7 });
       pagedKeys.push(...page.entries.map((entry) => entry.key));
       hasMore = page.more;

@@ -38,7 +38,7 @@ export async function repartition(
     await raiseNewClusterRevisions(context, placement.stores, placement.before);
     let movedCount = 0;
     // Repeat until nothing moves, because a program may have kept writing until it noticed the repartition.
-    for (let previousMovedCount = -1; previousMovedCount !== movedCount; ) {
+    for (let previousMovedCount = -1; previousMovedCount !== movedCount;) {
       previousMovedCount = movedCount;
       const clusters = await Promise.all(placement.stores.map((store) => beginRound(context, store)));
       for (const cluster of clusters) movedCount += await moveMisplacedKeys(context, clusters, cluster);

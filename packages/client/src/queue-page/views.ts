@@ -8,15 +8,7 @@ import { type Html, html } from './document.ts';
 export const LIST_NAMES = ['waiting', 'running', 'failed'] as const;
 type ListName = (typeof LIST_NAMES)[number];
 export type ButtonAction =
-  | 'retry'
-  | 'discard'
-  | 'cancel'
-  | 'cancel-all'
-  | 'retry-all'
-  | 'discard-all'
-  | 'expire'
-  | 'pause'
-  | 'resume';
+  'retry' | 'discard' | 'cancel' | 'cancel-all' | 'retry-all' | 'discard-all' | 'expire' | 'pause' | 'resume';
 
 /** The part of a queue that a URL selects. */
 export interface Route {

@@ -141,7 +141,7 @@ describe('a deletion of many keys', () => {
     machines.apply(deletions[2] as KvRequest, (step) => {
       if (step !== 2 || watches.size > 0) return;
       const watch = watches.open({ keys, fromRevision: machines.inMemory.revision() + 1 }, () => {
-        for (let more = true; more; ) {
+        for (let more = true; more;) {
           const batch = watch.read();
           if (batch.type !== 'events') throw new Error('unexpected compaction');
           eventCount += batch.events.length;

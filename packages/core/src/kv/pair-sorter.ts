@@ -47,7 +47,7 @@ export class PairSorter {
     const merge = this.#merge;
     const { left, right, pairs } = merge;
     const mergedLength = Math.min(this.#maxCount, left.pairs.length + right.pairs.length);
-    for (const stepEnd = Math.min(mergedLength, pairs.length + this.#pairsPerStep); pairs.length < stepEnd; ) {
+    for (const stepEnd = Math.min(mergedLength, pairs.length + this.#pairsPerStep); pairs.length < stepEnd;) {
       const [a, b] = [left.pairs[merge.leftIndex], right.pairs[merge.rightIndex]];
       const isLeft = b === undefined || (a !== undefined && this.#compare(a, b) <= 0);
       pairs.push((isLeft ? a : b) as KeyValue);

@@ -134,7 +134,7 @@ export class KvSnapshotRestorer implements Sink {
    */
   #isLiveBlock(content: Uint8Array): boolean {
     if (this.#leasesLeft + this.#keysLeft === 0) return false;
-    for (const reader = new ByteReader(content); reader.remaining > 0; ) {
+    for (const reader = new ByteReader(content); reader.remaining > 0;) {
       if (this.#leasesLeft > 0) {
         leaseCodec.decode(reader);
         this.#leasesLeft--;

@@ -138,7 +138,7 @@ export class Pages {
   }
 
   #moveLiveRecords({ view, bytes }: Page, endOffset: number, target: Page): void {
-    for (let offset = 0; offset < endOffset; ) {
+    for (let offset = 0; offset < endOffset;) {
       const row = view.getInt32(offset, true);
       const start = offset;
       offset += getRecordBytes(view, offset);

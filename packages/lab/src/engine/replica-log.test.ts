@@ -69,7 +69,7 @@ test.each(
     const random = new RandomStreams(seed);
     const below = (bound: number) => random.nextInt(0, 0, bound);
     const advance = (us: number) => {
-      for (const untilUs = run.endUs + us; run.endUs < untilUs; ) recording.add(run.run(untilUs, 400));
+      for (const untilUs = run.endUs + us; run.endUs < untilUs;) recording.add(run.run(untilUs, 400));
     };
     const apply = (change: Change) => recording.add(run.applyChange(run.endUs, change));
     const { ids } = timeline.run.simulation;

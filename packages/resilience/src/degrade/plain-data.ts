@@ -18,7 +18,7 @@ const largeObjects = new WeakSet<object>();
 export function isPlainData(root: unknown): boolean {
   const seen = new Set<object>();
   const pending = [root];
-  for (let remaining = MAX_VALUES; pending.length > 0; ) {
+  for (let remaining = MAX_VALUES; pending.length > 0;) {
     const value = pending.pop();
     if (typeof value === 'function') return false;
     if (typeof value !== 'object' || value === null || seen.has(value) || ArrayBuffer.isView(value)) continue;

@@ -133,7 +133,7 @@ describe('the system clock', () => {
     const clock = new SystemClock();
     const realStart = performance.now();
     const start = clock.now();
-    for (const end = realStart + 80; performance.now() < end; ) clock.now();
+    for (const end = realStart + 80; performance.now() < end;) clock.now();
     const elapsedMs = clock.now() - start;
     // A clock at double speed would be 80 ms ahead.
     expect(elapsedMs).toBeLessThan(performance.now() - realStart + 50);

@@ -27,7 +27,7 @@ export function findScheduler(
 function hasOnlyRanges(message: Uint8Array | string): boolean {
   if (typeof message === 'string') return !NON_RANGE_FIELD.test(message);
   try {
-    for (const reader = new BinaryReader(message); reader.pos < reader.len; ) {
+    for (const reader = new BinaryReader(message); reader.pos < reader.len;) {
       const [field] = reader.tag();
       if (reader.bytes()[0] !== RANGE_TAG && OPERATION_FIELDS.includes(field)) return false;
     }

@@ -47,7 +47,7 @@ export class EventFile {
     if (!this.#isOpen)
       throw new PolderError('EventLogClosed', 'The event log is closed. Log events before you call `close`.');
     const bytes = Buffer.from(text);
-    for (let written = 0; written < bytes.length; ) written += writeSync(this.#descriptor, bytes, written);
+    for (let written = 0; written < bytes.length;) written += writeSync(this.#descriptor, bytes, written);
     return bytes.length;
   }
 }

@@ -51,7 +51,7 @@ function hear(peer: number): void {
 }
 
 function advance(ms: number): void {
-  for (const endMs = nowMs + ms; nowMs < endMs; ) {
+  for (const endMs = nowMs + ms; nowMs < endMs;) {
     nowMs += POLL_INTERVAL_MS;
     for (const peer of senders) hear(peer);
     monitor.poll();

@@ -60,7 +60,7 @@ export class LmdbWriter {
     const pendingWrites: Promise<boolean>[] = [];
     let iteratorError: unknown = null;
     try {
-      for (let hasMore = true, yieldedAtMs = performance.now(); hasMore; ) {
+      for (let hasMore = true, yieldedAtMs = performance.now(); hasMore;) {
         const stepMs = Math.min(Math.max(performance.now() - yieldedAtMs, STEP_MS.min), STEP_MS.max);
         const step = (): void => void (hasMore = queueStep(operations, stepMs));
         pendingWrites.push(this.#root.batch(step));

@@ -13,7 +13,7 @@ test('up-to-date readers are served before lagging ones, which still advance', a
     // Each read uses up the time budget of a whole tick.
     const slowRead = (name: string) => (): void => {
       order.push(name);
-      for (const untilMs = performance.now() + 2; performance.now() < untilMs; );
+      for (const untilMs = performance.now() + 2; performance.now() < untilMs;);
       if (name === 'current 0' && --remainingReads > 0) watches.scheduleRead(slowRead('current 0'));
       if (name === 'behind 3') resolve();
     };

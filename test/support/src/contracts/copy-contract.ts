@@ -72,7 +72,7 @@ async function migrate(
   expect(result.leased).toBeGreaterThan(0);
   expect(result.targetRevision).toBeGreaterThan(result.sourceRevision);
   let comparedCount = 0;
-  for (let from = new Uint8Array(0), more = true; more; ) {
+  for (let from = new Uint8Array(0), more = true; more;) {
     const page = await source.range({ from }, { limit: 5_000 });
     const last = page.entries.at(-1) as Entry;
     from = Uint8Array.of(...last.keyBytes, 0);

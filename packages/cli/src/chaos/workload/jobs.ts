@@ -256,7 +256,7 @@ class Service {
    */
   async #waitUntilEmpty(): Promise<void> {
     // Require three empty results in a row: `status` is not atomic, and can miss a job that changes state.
-    for (let emptyPolls = 0; emptyPolls < 3; ) {
+    for (let emptyPolls = 0; emptyPolls < 3;) {
       const { waiting, running } = await retryUntilAnswered(() => this.#queue.status());
       emptyPolls = waiting + running === 0 ? emptyPolls + 1 : 0;
       await sleep(RETRY_PAUSE_MS);
@@ -293,7 +293,7 @@ async function readFinalState({ endpoints, signal }: CompletedRun): Promise<Fina
   await using store = await retryUntilAnswered(() => connect(endpoints), signal);
   const readPrefix = async (prefix: string): Promise<FinalState['doneKeys']> => {
     const entries = new Map<string, { version: number; createRevision: number }>();
-    for (let from = prefix, more = true; more; ) {
+    for (let from = prefix, more = true; more;) {
       const span = { from, to: `${prefix.slice(0, -1)}0` };
       const page = await retryUntilAnswered(() => store.range(span, { limit: PAGE_SIZE }), signal);
       for (const entry of page.entries) entries.set(entry.key.slice(prefix.length), entry);

@@ -54,7 +54,7 @@ export async function migrateOldJobs(scope: CallScope): Promise<boolean> {
     const scale = new BatchScale();
     let count = 0;
     // A worker of 0.8.0 may move a job behind the cursor, so passes repeat until one finds nothing.
-    for (let before = -1; count > before && (await hasOldKeys()); ) {
+    for (let before = -1; count > before && (await hasOldKeys());) {
       before = count;
       for await (const jobs of readOldJobs(scope)) {
         count += jobs.length;

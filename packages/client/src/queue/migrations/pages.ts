@@ -20,7 +20,7 @@ export async function* readInPages(
   { revision, keysOnly = false, maxSize = Infinity }: PageOptions = {},
 ): AsyncGenerator<readonly Entry[], void, void> {
   const to = prefixEnd(prefix);
-  for (let from = prefix, limit = FIRST_PAGE_SIZE; ; ) {
+  for (let from = prefix, limit = FIRST_PAGE_SIZE; ;) {
     const span = { from, to };
     const { entries, more }: RangeResult = keysOnly
       ? ((await store.txn([], [getWithLimits(span, { limit, keysOnly })])).read[0] as RangeResult)

@@ -60,7 +60,7 @@ export const lock: Workload = async (world) => {
   const checker = new ExclusionChecker(world, 'index');
   const contend = async (client: Client): Promise<void> => {
     // One more round follows the last fault, to detect a lock that nobody can acquire any more.
-    for (let isLastRound = false; !isLastRound; ) {
+    for (let isLastRound = false; !isLastRound;) {
       isLastRound = world.haveFaultsEnded;
       const heldLock = await client.store.lock('index', { ttl: '5s' });
       await checker.holdAndWrite(heldLock, client);
@@ -85,7 +85,7 @@ export const election: Workload = async (world) => {
   };
   const observerTasks = world.clients.slice(0, 1).map(observe);
   const campaign = async (client: Client): Promise<void> => {
-    for (let isLastRound = false; !isLastRound; ) {
+    for (let isLastRound = false; !isLastRound;) {
       isLastRound = world.haveFaultsEnded;
       await client.store.lead('cron', (term) => checker.holdAndWrite(term, client), { ttl: '5s' });
     }

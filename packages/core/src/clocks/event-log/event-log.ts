@@ -33,8 +33,7 @@ import { EventTable } from './event-table.ts';
 import { PartialView } from './partial-view.ts';
 
 export type EventLogResult =
-  | { readonly type: 'valid'; readonly log: EventLog }
-  | { readonly type: 'malformed'; readonly problem: ClockProblem };
+  { readonly type: 'valid'; readonly log: EventLog } | { readonly type: 'malformed'; readonly problem: ClockProblem };
 
 const BUILD_USAGE = "EventLog.from([alice.local('starts'), alice.send('greets')])";
 const QUERY_USAGE = "log.past(event), with an event of an EventRecorder or the result of log.find('alice', 1)";

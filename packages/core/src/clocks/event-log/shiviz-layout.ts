@@ -75,7 +75,7 @@ function countMismatches(text: string, titlesAreDelimiters: boolean): Mismatches
     noTextBelowLenient: 0,
   };
   let previousLine: LineKind = 'none';
-  for (let start = 0; start <= text.length; ) {
+  for (let start = 0; start <= text.length;) {
     const newline = text.indexOf('\n', start);
     const end = newline < 0 ? text.length : newline;
     const line = classifyLine(text.slice(start, end), titlesAreDelimiters);

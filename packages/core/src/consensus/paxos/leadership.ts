@@ -97,7 +97,7 @@ export class Leadership extends SerializableState implements ReadLeader {
 
   #findFreeBit(): number {
     let bit = 1;
-    for (const usedBits = new Set(this.#memberBits.values()); usedBits.has(bit); ) bit <<= 1;
+    for (const usedBits = new Set(this.#memberBits.values()); usedBits.has(bit);) bit <<= 1;
     return bit;
   }
 
@@ -236,7 +236,7 @@ export class Leadership extends SerializableState implements ReadLeader {
     const voterMask = membership.voters.reduce((bits, voter) => bits | (this.#memberBits.get(voter) ?? 0), 0);
     const majority = this.#quorumSize('choose');
     let chosenIndex = this.#context.commitIndex;
-    for (let acceptorMask = this.#acceptedBy.get(chosenIndex + 1); acceptorMask !== undefined; ) {
+    for (let acceptorMask = this.#acceptedBy.get(chosenIndex + 1); acceptorMask !== undefined;) {
       if (countBits(acceptorMask & voterMask) < majority) break;
       chosenIndex++;
       this.#acceptedBy.delete(chosenIndex);

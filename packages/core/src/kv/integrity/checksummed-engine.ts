@@ -168,8 +168,7 @@ export class ChecksummedEngine {
   *verifyAll(stepBytes: number): Generator<void> {
     const trees = this.#options.trees.map((name) => this.tree(name));
     try {
-      for (const tree of trees)
-        for (const tally = new Tally(); !tree.advanceTally(tally, stepBytes).isComplete; ) yield;
+      for (const tree of trees) for (const tally = new Tally(); !tree.advanceTally(tally, stepBytes).isComplete;) yield;
     } finally {
       for (const tree of trees) tree.close();
     }

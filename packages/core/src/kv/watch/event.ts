@@ -13,8 +13,7 @@ interface Change {
 }
 
 export type WatchEvent =
-  | (Change & { readonly type: 'put'; readonly kv: KeyValue })
-  | (Change & { readonly type: 'delete' });
+  (Change & { readonly type: 'put'; readonly kv: KeyValue }) | (Change & { readonly type: 'delete' });
 
 export function toEvent(store: VersionedStore, version: Version, withPrevious: boolean): WatchEvent {
   const { key, modRevision: revision, createRevision, value } = version;

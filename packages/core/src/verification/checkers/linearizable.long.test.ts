@@ -147,7 +147,7 @@ function generateHistory(randomInt: RandomInt, operations: number, clients: numb
     const [old, next] = call.f === 'cas' ? (call.value as unknown[]) : [];
     if (call.f === 'cas' && old === currentValue) registers.set(call.key, next);
   };
-  for (let invoked = 0; invoked < operations || calls.length > 0; ) {
+  for (let invoked = 0; invoked < operations || calls.length > 0;) {
     const timedOutCall = timedOutCalls[randomInt(40)];
     if (timedOutCall !== undefined && !timedOutCall.done) apply(timedOutCall);
     if (invoked < operations && calls.length < clients && randomInt(2) === 0) {
@@ -217,7 +217,7 @@ describe('the verdict matches brute force (L1)', () => {
       );
       const interleaving: number[] = [];
       const inFlight: number[] = [];
-      for (let invoked = 0; interleaving.length < 2 * count; ) {
+      for (let invoked = 0; interleaving.length < 2 * count;) {
         if (invoked < count && (inFlight.length === 0 || randomInt(5) < 3)) {
           inFlight.push(invoked);
           interleaving.push(invoked++);

@@ -203,7 +203,7 @@ export class LocalStates<Message> {
     const nowUs = Number.isFinite(dueUs) ? Math.max(state.nowUs, dueUs) : state.nowUs;
     const nextState: Mutable<LocalState> = { ...state, nowUs };
     try {
-      for (let next: ReplicaEvent<Message> | null = event; next !== null; ) {
+      for (let next: ReplicaEvent<Message> | null = event; next !== null;) {
         replica.step(nowUs, next);
         replica.step(nowUs, { type: 'flush' });
         this.#applyEffects(nextState, effects.splice(0));

@@ -10,14 +10,7 @@ import type { LiveAction, LiveState } from '../../../live-api.d.ts';
  * - `silent`: the server has accepted the connection, but sends nothing.
  */
 export type Phase =
-  | 'connecting'
-  | 'watching'
-  | 'unreachable'
-  | 'unavailable'
-  | 'silent'
-  | 'needsLogin'
-  | 'forbidden'
-  | 'noCluster';
+  'connecting' | 'watching' | 'unreachable' | 'unavailable' | 'silent' | 'needsLogin' | 'forbidden' | 'noCluster';
 
 const RETRY_MS = 2_000;
 /** The server sends a state at least every five seconds, even if members hang. */

@@ -17,16 +17,7 @@ export interface ChartInput {
 
 /** The meaning of a shape, which determines its colour in the style sheet. */
 export type SeriesKind =
-  | 'first'
-  | 'retries'
-  | 'offered'
-  | 'useful'
-  | 'useless'
-  | 'refused'
-  | 'previous'
-  | 'capacity'
-  | 'latency'
-  | 'limit';
+  'first' | 'retries' | 'offered' | 'useful' | 'useless' | 'refused' | 'previous' | 'capacity' | 'latency' | 'limit';
 
 export interface PanelShape {
   readonly id: 'sent' | 'done' | 'latency';

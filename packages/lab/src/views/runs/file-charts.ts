@@ -110,7 +110,7 @@ function causalDepths(log: EventLog, causes: readonly (readonly number[])[]): Fl
   const nextIndexBySlot = new Int32Array(log.slots);
   // Each pass assigns depths to the events of every process in order, up to the first event with a cause that has no
   // depth yet. The next pass resumes from there.
-  for (let placedCount = 0; placedCount < log.size; ) {
+  for (let placedCount = 0; placedCount < log.size;) {
     const countBeforePass = placedCount;
     for (let slot = 0; slot < log.slots; slot++) {
       const events = log.eventsOf(slot);

@@ -9,11 +9,7 @@ export const ZOO_PROTOCOLS = ['raft', 'registers', 'paxos', 'pbft'] as const;
 export type ZooProtocol = (typeof ZOO_PROTOCOLS)[number];
 
 export type Guarantee =
-  | 'one leader'
-  | 'saved writes stay'
-  | 'reads are up to date'
-  | 'answers are true'
-  | 'replicas agree';
+  'one leader' | 'saved writes stay' | 'reads are up to date' | 'answers are true' | 'replicas agree';
 export type FaultMix = keyof typeof FAULT_MIXES;
 
 export interface Paper {

@@ -78,7 +78,7 @@ async function observe(
 ): Promise<void> {
   const { name } = decode(LeaderRequest, request);
   const { signal } = responses;
-  for (let sentRevision = 0; !signal.aborted; ) {
+  for (let sentRevision = 0; !signal.aborted;) {
     const { kv, revision } = await queue.readHolder(name, signal);
     if (kv !== null && kv.modRevision !== sentRevision) {
       sentRevision = kv.modRevision;

@@ -35,7 +35,7 @@ test('many calls expiring together on one connection do not starve another clien
             if (abortedCount === 1)
               otherClient.send(encodeCallHeaders(1, '/test/Answer'), data(1, frameMessage(EMPTY)));
             const workMs = abortedCount++ === 0 ? DEADLINE_MS : 2 * TIME_SLICE_MS;
-            for (const endMs = performance.now() + workMs; performance.now() < endMs; );
+            for (const endMs = performance.now() + workMs; performance.now() < endMs;);
           });
           return new Promise(() => undefined);
         },

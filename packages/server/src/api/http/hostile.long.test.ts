@@ -299,7 +299,7 @@ describe('a client that pipelines many HTTP/1.1 requests', () => {
     const busyWait = (): void => {
       // Send the other client's request before the first pipelined response.
       if (handledCount++ === 0) otherClient.write(buildRequest('/version'));
-      for (const endMs = performance.now() + 5; performance.now() < endMs; );
+      for (const endMs = performance.now() + 5; performance.now() < endMs;);
     };
     const onBug = (error: unknown): void => void bugs.push(error);
     listener = await startClientListener({

@@ -66,7 +66,7 @@ export function createHttp1Acceptor(server: Pick<Server, 'emit'>): (socket: Sock
     process.nextTick(() => socket.resume());
   };
   const takeTurn = (): void => {
-    for (freeCount = MAX_NEW_CONNECTIONS_PER_TURN; freeCount > 0 && waiting.length > 0; )
+    for (freeCount = MAX_NEW_CONNECTIONS_PER_TURN; freeCount > 0 && waiting.length > 0;)
       accept(waiting.shift() as Socket);
     if (waiting.length > 0) setImmediate(takeTurn);
   };

@@ -282,7 +282,7 @@ describe('members with different code', () => {
     for (const member of members) void member.stopped.then((reason) => (error = reason));
     // Each comparison appends a log entry, so run until the log has grown by 60 entries.
     const targetIndex = (await leader.proposeAt({ add: 1 })).index + 60;
-    for (let index = 0; index < targetIndex && error === null; ) index = (await leader.proposeAt({ add: 1 })).index;
+    for (let index = 0; index < targetIndex && error === null;) index = (await leader.proposeAt({ add: 1 })).index;
     return error;
   }
 
@@ -322,7 +322,7 @@ describe('members with different code', () => {
   it('the cluster moves to a newer version only once all members support it', async () => {
     const upgradedCluster = await startCounters(() => ({ version: 1 }));
     const increments = new Set<number>();
-    for (let total = 0; !increments.has(2); ) {
+    for (let total = 0; !increments.has(2);) {
       const next = await upgradedCluster.followers[0].propose({ add: 1 });
       increments.add(next - total);
       total = next;

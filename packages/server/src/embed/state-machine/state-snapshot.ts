@@ -75,7 +75,7 @@ export class StateSnapshot implements SnapshotSource {
       // If the caller skipped `prepare`, encode the whole state now.
     }
     const parts: Uint8Array[] = [];
-    for (let remaining = maxBytes; remaining > 0; ) {
+    for (let remaining = maxBytes; remaining > 0;) {
       if (this.#currentChunk.length === 0 && !this.#advance()) break;
       const part = this.#currentChunk.subarray(0, remaining);
       this.#currentChunk = this.#currentChunk.subarray(part.length);

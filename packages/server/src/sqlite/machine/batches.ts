@@ -143,7 +143,7 @@ export class BatchApplier {
     );
     batch.outcomeFragments.push(outcomes);
     if (this.isReplaying) return;
-    for (const reader = new ByteReader(patches, 'shared'); reader.remaining > 0; ) {
+    for (const reader = new ByteReader(patches, 'shared'); reader.remaining > 0;) {
       const pageNumber = reader.varint();
       const page = new Uint8Array(this.#replica.readPage(pageNumber));
       applyPatch(reader, page);

@@ -42,7 +42,7 @@ export async function* recoverSpool(path: string, endOffset: number): AsyncGener
   const file = await open(path, 'r+');
   try {
     await file.truncate(endOffset);
-    for (let offset = 0; offset < endOffset; ) {
+    for (let offset = 0; offset < endOffset;) {
       const { buffer: header } = await retryRead(() => file.read(Buffer.alloc(HEADER_BYTES), 0, HEADER_BYTES, offset));
       const command = new Uint8Array(Math.min(header.readUInt32LE(0), endOffset - offset));
       await retryRead(() => file.read(command, 0, command.length, offset + HEADER_BYTES));

@@ -109,7 +109,7 @@ export class Rewriter {
       if (machine !== null) await this.#prepareShadow(machine);
       return this.#lock.withLock(this.#signal, () => this.#attempt(rewrite));
     };
-    for (let isDone = false; !isDone; ) isDone = await this.#withRetries(attempt);
+    for (let isDone = false; !isDone;) isDone = await this.#withRetries(attempt);
   }
 
   /** Only logs an error, because the attempt updates the shadow again, and fails if the error lasts. */

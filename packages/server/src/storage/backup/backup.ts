@@ -116,7 +116,7 @@ export async function* readSection(path: string, name: keyof Sections): AsyncGen
     const { size } = await file.stat();
     const [start, end] = (await locateSections(file, size))[name];
     const hash = createHash('sha256');
-    for (let offset = 0; offset < size - HASH_BYTES; ) {
+    for (let offset = 0; offset < size - HASH_BYTES;) {
       const chunk = await readAt(file, offset, Math.min(FILE_READ_BYTES, size - HASH_BYTES - offset));
       hash.update(chunk);
       const part = chunk.subarray(Math.max(0, start - offset), Math.max(0, end - offset));
@@ -184,7 +184,7 @@ async function invalidBackupError(file: FileHandle, size: number): Promise<Polde
     return new PolderError('MalformedBytes', message);
   }
   let crc = 0;
-  for (let offset = 0; offset < size - CRC_BYTES; ) {
+  for (let offset = 0; offset < size - CRC_BYTES;) {
     const chunk = await readAt(file, offset, Math.min(FILE_READ_BYTES, size - CRC_BYTES - offset));
     crc = crc32c(chunk, 0, chunk.length, crc);
     offset += chunk.length;

@@ -24,7 +24,7 @@ async function exportToEtcd(...requests: readonly KvRequest[]): Promise<string> 
   const store = new MemoryStore();
   for (const request of requests) await store.propose(request);
   const chunks: Uint8Array[] = [];
-  for (const backup = new Backup(store.snapshot()); !backup.isComplete; ) chunks.push(await backup.read());
+  for (const backup = new Backup(store.snapshot()); !backup.isComplete;) chunks.push(await backup.read());
   writeFileSync(join(directory, 'backup'), Buffer.concat(chunks));
   const path = join(directory, 'etcd.db');
   await writeEtcdFile(join(directory, 'backup'), path);

@@ -3,16 +3,7 @@ import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 
 export type Operation =
-  | 'open'
-  | 'create'
-  | 'read'
-  | 'write'
-  | 'fsync'
-  | 'truncate'
-  | 'rename'
-  | 'remove'
-  | 'mkdir'
-  | 'list';
+  'open' | 'create' | 'read' | 'write' | 'fsync' | 'truncate' | 'rename' | 'remove' | 'mkdir' | 'list';
 /** Called before each operation, which fails if the hook throws. */
 export type Hook = (operation: Operation, path: string) => void;
 type AnyFunction = (...args: unknown[]) => unknown;

@@ -154,7 +154,7 @@ export class IntegrityMonitor {
   /** Runs `step` in a loop. `step` returns the pause before its next run, in milliseconds. */
   async #runLoop(step: () => number | Promise<number>): Promise<void> {
     const { signal } = this.#stopController;
-    for (let pauseMs: number = SCRUB.pauseMs; await sleep(this.#host.options.clock, pauseMs, signal); ) {
+    for (let pauseMs: number = SCRUB.pauseMs; await sleep(this.#host.options.clock, pauseMs, signal);) {
       const store = this.#store;
       try {
         pauseMs = await step();

@@ -65,7 +65,7 @@ export function normalizeSerial(hexadecimal: string): string {
 /** Reads the revoked serial numbers, one from the start of each entry. */
 function readSerials(der: Buffer, { contentStart, end }: DerElement): Set<string> {
   const serials = new Set<string>();
-  for (let offset = contentStart; offset < end; ) {
+  for (let offset = contentStart; offset < end;) {
     const entry = readElement(der, offset);
     const serial = readElement(der, entry.contentStart);
     if (entry.tag !== SEQUENCE || serial.tag !== INTEGER) throw new RangeError('an entry has no serial number');

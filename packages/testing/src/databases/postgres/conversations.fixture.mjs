@@ -446,7 +446,7 @@ const simulatorOnlyScripts = {
     await runAll(b, ...lines.slice(0, -1));
     await a.query('begin; select pg_advisory_xact_lock(1) from items for update');
     const probe = printQuery(b, lines.at(-1));
-    for (const end = Date.now() + 50; Date.now() < end; ) await sleep(3, await a.query('select'));
+    for (const end = Date.now() + 50; Date.now() < end;) await sleep(3, await a.query('select'));
     await a.query('commit');
     await probe;
   },

@@ -40,7 +40,7 @@ function readToken(sql: string, start: number): { readonly token: string; readon
 /** Returns all tokens, including whitespace. A string literal or quoted identifier is one token. */
 export function tokenize(sql: string): string[] {
   const tokens: string[] = [];
-  for (let position = 0; position < sql.length; ) {
+  for (let position = 0; position < sql.length;) {
     const { token, end } = readToken(sql, position);
     tokens.push(token);
     position = end;

@@ -63,8 +63,7 @@ interface File {
 
 /** A VFS callback: its WebAssembly signature, the result code if it throws, and its implementation. */
 type Method =
-  | readonly [signature: string, errorCode: number, implementation: (...args: never[]) => number | void]
-  | null;
+  readonly [signature: string, errorCode: number, implementation: (...args: never[]) => number | void] | null;
 
 export class Vfs {
   readonly engine = new Engine();

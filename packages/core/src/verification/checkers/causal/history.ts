@@ -152,7 +152,7 @@ function findObservedWrites(operations: readonly RecordedOperation[]): ReadonlyS
   }
   const observedWrites = new Set<RecordedOperation>();
   const markObserved = (key: string, observedValue: unknown): void => {
-    for (let value = observedValue; ; ) {
+    for (let value = observedValue; ;) {
       const writer = indeterminateWrites.get(toLookupKey(key, value));
       if (writer === undefined || observedWrites.has(writer)) return;
       observedWrites.add(writer);

@@ -6,8 +6,7 @@ import { CAUSAL_EDGES, type CausalViolation, ORDER } from './model.ts';
 import { createViolation, describeStaleInitialRead, findCycleViolation } from './patterns.ts';
 
 export type CausalMemoryResult =
-  | { readonly type: 'done'; readonly violations: readonly CausalViolation[] }
-  | { readonly type: 'limitExceeded' };
+  { readonly type: 'done'; readonly violations: readonly CausalViolation[] } | { readonly type: 'limitExceeded' };
 
 /** An edge between two writes. The result of `read` implies that `from` precedes `to`. */
 interface ImpliedEdge {
@@ -35,7 +34,7 @@ export function checkCausalMemory(history: CausalHistory, maxClockEntries: numbe
   for (const reads of readsByChain.values()) {
     const edges = new Map<string, ImpliedEdge>();
     const successors = new Map<number, number[]>();
-    for (let hasNewEdges = true; hasNewEdges; ) {
+    for (let hasNewEdges = true; hasNewEdges;) {
       clockEntryCount += history.accesses.length * history.chains.length;
       if (clockEntryCount > maxClockEntries)
         return violations.length > 0 ? { type: 'done', violations } : { type: 'limitExceeded' };

@@ -13,13 +13,7 @@ export type CausalModel = 'CC' | 'CCv' | 'CM';
  * them. CO is the causal order, CF the conflict relation, and HB the per-process happened-before relation.
  */
 export type CausalPattern =
-  | 'CyclicCO'
-  | 'WriteCOInitRead'
-  | 'ThinAirRead'
-  | 'WriteCORead'
-  | 'CyclicCF'
-  | 'WriteHBInitRead'
-  | 'CyclicHB';
+  'CyclicCO' | 'WriteCOInitRead' | 'ThinAirRead' | 'WriteCORead' | 'CyclicCF' | 'WriteHBInitRead' | 'CyclicHB';
 
 /** A bad pattern in a history. */
 export interface CausalViolation {

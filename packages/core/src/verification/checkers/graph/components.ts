@@ -34,7 +34,7 @@ export function findComponents(graph: Digraph, mask: number, enclosingComponents
   };
   const popComponent = (root: number): void => {
     const members: number[] = [];
-    for (let node = -1; node !== root; ) {
+    for (let node = -1; node !== root;) {
       node = stack.pop() ?? root;
       componentOf[node] = isCyclic.length;
       if (!graph.isJunction(node)) members.push(node);

@@ -46,7 +46,7 @@ export class Candidates {
       if (mustBeTried || slot === targetSlot) this.#markConsumed(machine.consumedTokens(action), kinds);
     }
     let kindCursor = 0;
-    for (let hasGrown = true; hasGrown; ) {
+    for (let hasGrown = true; hasGrown;) {
       hasGrown = false;
       for (; kindCursor < this.kinds.length; kindCursor++) {
         this.#markConsumed(machine.consumedTokens(kinds.getKind(this.kinds[kindCursor] as number).action), kinds);

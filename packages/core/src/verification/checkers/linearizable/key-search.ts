@@ -12,9 +12,7 @@ import { Trace } from './trace.ts';
  * that the memory limit was reached.
  */
 export type KeySearchResult =
-  | { readonly type: 'valid' }
-  | { readonly type: 'invalid'; readonly operation: number }
-  | { readonly type: 'unknown' };
+  { readonly type: 'valid' } | { readonly type: 'invalid'; readonly operation: number } | { readonly type: 'unknown' };
 
 /**
  * The search starts breadth-first, which keeps no old state and so suits long histories. It switches to best-first once

@@ -72,7 +72,7 @@ export class Program {
 
   /** Removes optional steps whose value nobody read, because they cannot help to explain the history. */
   #dropUnobservable(): void {
-    for (let previousCount = -1; previousCount !== this.optionalSteps.length; ) {
+    for (let previousCount = -1; previousCount !== this.optionalSteps.length;) {
       previousCount = this.optionalSteps.length;
       const observedPairs = new Set(
         [...this.stepsByProcess.flat(), ...this.optionalSteps.map(({ step }) => step)].map(

@@ -148,7 +148,7 @@ export class SequentialSearch {
   }
 
   #placeReads(): void {
-    for (let hasMoved = true; hasMoved; ) {
+    for (let hasMoved = true; hasMoved;) {
       hasMoved = false;
       for (let process = 0; process < this.#positions.length; process++) {
         for (let step = this.#nextStep(process); step !== undefined; step = this.#nextStep(process)) {

@@ -2,12 +2,7 @@
 import type { RecordedOperation } from '../recorded.ts';
 
 export type Isolation =
-  | 'serial'
-  | 'stale-reads'
-  | 'session-reads'
-  | 'snapshot-isolation'
-  | 'read-committed'
-  | 'dirty-writes';
+  'serial' | 'stale-reads' | 'session-reads' | 'snapshot-isolation' | 'read-committed' | 'dirty-writes';
 
 type List = readonly number[];
 type State = ReadonlyMap<string, List>;

@@ -279,7 +279,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     else pbft.load(new ByteReader(previous.serializedState));
     for (const message of messages) pbft.step(0, { type: 'receive', from: 0, message: this.#messages.get(message) });
     pbft.step(0, { type: messages.length === 0 ? 'tick' : 'flush' });
-    for (let syncedCount = 0; syncedCount < effects.length; ) {
+    for (let syncedCount = 0; syncedCount < effects.length;) {
       const writeSeq = Math.max(0, ...effects.map((effect) => (effect.type === 'persist' ? effect.mark : 0)));
       syncedCount = effects.length;
       pbft.step(0, { type: 'persisted', mark: writeSeq });

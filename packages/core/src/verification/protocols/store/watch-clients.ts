@@ -192,7 +192,7 @@ export class WatchHistory extends SerializableState {
 /** Diffs the versions of all keys just before `revision` against those at `revision`. Both lists are sorted by key. */
 function changesBetween(before: readonly Version[], after: readonly Version[], revision: number): ReportedChange[] {
   const changes: ReportedChange[] = [];
-  for (let i = 0, j = 0; i < before.length || j < after.length; ) {
+  for (let i = 0, j = 0; i < before.length || j < after.length;) {
     const old = before[i];
     const current = after[j];
     const order =
@@ -271,7 +271,7 @@ export class WatchReaders {
   }
 
   #read(reader: Reader, watch: Watch): void {
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       const notification = watch.read();
       this.#history.onTold(this.#member, getNames(this.#member)[reader], notification);
       hasMore = notification.type === 'events' && notification.more;

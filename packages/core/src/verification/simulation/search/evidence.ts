@@ -184,7 +184,7 @@ export function mergeEventOrders(
   b: readonly SampledEventOrder[],
 ): readonly SampledEventOrder[] {
   const merged: SampledEventOrder[] = [];
-  for (let i = 0, j = 0; merged.length < SAMPLE_SIZE && (i < a.length || j < b.length); ) {
+  for (let i = 0, j = 0; merged.length < SAMPLE_SIZE && (i < a.length || j < b.length);) {
     const [left, right] = [a[i], b[j]];
     const comparison = Math.sign((left?.[0] ?? HASH_RANGE) - (right?.[0] ?? HASH_RANGE));
     if (comparison <= 0) i++;

@@ -43,7 +43,7 @@ function formatAllLines(steps: readonly StoryStep[]): { lines: StoryMoment[]; fa
   const faultLines = new Set<StoryMoment>();
   const lines: StoryMoment[] = [];
   const lateAfterUs = computeLateThresholdUs(steps);
-  for (let start = 0; start < steps.length; ) {
+  for (let start = 0; start < steps.length;) {
     const first = steps[start] as StoryStep;
     let end = start + 1;
     while (end < steps.length && belongsOnSameLine(first, steps[end] as StoryStep)) end++;

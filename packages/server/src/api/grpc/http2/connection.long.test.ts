@@ -208,7 +208,7 @@ describe('one client’s flood does not starve another client:', () => {
   const GRANTED_WINDOW_BYTES = 1_000_000;
   /** Busy-waits for longer than one connection's time slice. */
   const busyWait = (): void => {
-    for (const endMs = performance.now() + 2 * TIME_SLICE_MS; performance.now() < endMs; );
+    for (const endMs = performance.now() + 2 * TIME_SLICE_MS; performance.now() < endMs;);
   };
   const framesPerStream = (createFrames: (stream: number) => Uint8Array[]): Uint8Array[] =>
     Array.from({ length: FLOOD_SIZE }, (_, i) => createFrames(2 * i + 1)).flat();

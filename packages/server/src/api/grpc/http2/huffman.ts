@@ -48,7 +48,7 @@ export function decodeHuffman(bytes: Uint8Array): string {
   const totalBits = bytes.length * 8;
   const text = Buffer.allocUnsafe(Math.floor(totalBits / MIN_BITS));
   let length = 0;
-  for (let bitOffset = 0; bitOffset < totalBits; ) {
+  for (let bitOffset = 0; bitOffset < totalBits;) {
     // The last byte is padded with ones, a prefix of the EOS code.
     const nextIndex = (bitOffset >> 3) + 1;
     const twoBytes =

@@ -47,7 +47,7 @@ export class RawClient {
     const splitter = new FrameSplitter((header, payload) => this.frames.push({ ...header, payload }));
     this.socket.on('error', () => undefined);
     this.socket.on('data', (chunk: Buffer) => {
-      for (let offset = 0; offset < chunk.length; ) offset = splitter.consume(chunk, offset);
+      for (let offset = 0; offset < chunk.length;) offset = splitter.consume(chunk, offset);
       this.#wakeWaiter();
     });
     this.socket.on('close', () => this.#wakeWaiter());

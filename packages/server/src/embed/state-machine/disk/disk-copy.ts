@@ -64,7 +64,7 @@ export class DiskSnapshotSource implements SnapshotSource {
 
   read(maxBytes: number): Uint8Array {
     const parts: Uint8Array[] = [];
-    for (let remaining = maxBytes; remaining > 0; ) {
+    for (let remaining = maxBytes; remaining > 0;) {
       const first = this.#unreadBuffers.shift();
       if (first === undefined) {
         if (this.#isFinished) break;

@@ -66,7 +66,7 @@ it(`a cluster under faults behaves like unreplicated SQLite, in ${SEED_COUNT} ge
   const coverage = new Coverage();
   const failures: string[] = [];
   const end = FIRST_SEED + SEED_COUNT;
-  for (let seed = FIRST_SEED; seed < end && failures.length < MAX_FAILURES; ) {
+  for (let seed = FIRST_SEED; seed < end && failures.length < MAX_FAILURES;) {
     const [next, reports] = await runOnOneCluster(seed, Math.min(end, seed + SEEDS_PER_CLUSTER), coverage);
     for (const report of reports) console.error(report);
     failures.push(...reports.map((report) => report.split('\n')[0] ?? ''));

@@ -1,16 +1,7 @@
 /** Shows several simulations, each a `Track`, on one time axis, with the components' states and the calls' outcomes. */
 
 export type State =
-  | 'runs'
-  | 'down'
-  | 'hangs'
-  | 'closed'
-  | 'open'
-  | 'half-open'
-  | 'follows'
-  | 'leads'
-  | 'cut off'
-  | 'leads, cut off';
+  'runs' | 'down' | 'hangs' | 'closed' | 'open' | 'half-open' | 'follows' | 'leads' | 'cut off' | 'leads, cut off';
 
 /** The state history of one component, such as a service. Each state lasts until the next begins. */
 export interface StateBand {
