@@ -35,7 +35,6 @@ const EXEMPT_CODES = {
     'SessionEnded',
     'SessionMisused',
     'SnapshotFailed',
-    'SnapshotPostponed',
     'StateDiverged',
     'TermsRestart',
   ],

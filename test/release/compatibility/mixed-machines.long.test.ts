@@ -9,21 +9,27 @@ import { buildRelease, isInHistory, LATEST_RELEASE } from '@polder/test-support/
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { PATIENT } from './members.ts';
 
-/** Its `restore` converts the dates, because PBFT transfers them as text. */
 class Coupons {
   ends = new Map<number, Date>();
   apply(atMs: number) {
     this.ends.set(atMs, new Date(atMs));
     return { count: this.ends.size };
   }
-  snapshot() {
+  snapshot(): Map<number, Date | string> {
     return this.ends;
   }
-  restore(ends: Map<number, Date>) {
+  restore(ends: Map<number, Date | string>) {
     this.ends = new Map([...ends].map(([key, end]) => [key, new Date(end)]));
   }
   view() {
     return this.ends;
+  }
+}
+
+/** Follows the upgrade step for PBFT: its snapshot has the text that `restore` receives from the latest release. */
+class ConvertedCoupons extends Coupons {
+  override snapshot() {
+    return new Map([...this.ends].map(([key, end]) => [key, end.toJSON()]));
   }
 }
 
@@ -35,7 +41,7 @@ async function setUp(count: number, getOptions: (name: string) => object) {
   const members = (await loopbackMembers(count)).map(({ name, id, peerPort }) => ({ name, id, peerPort }));
   const directory = temporaryDirectory();
   const log: string[] = [];
-  const start = async (version: typeof current, name: string) => {
+  const start = async (version: typeof current, name: string, options = {}) => {
     const member = await version.startReplicated({
       name,
       members,
@@ -44,6 +50,7 @@ async function setUp(count: number, getOptions: (name: string) => object) {
       compareStatesMs: 50,
       logTo: { write: (line) => log.push(line) },
       ...getOptions(name),
+      ...options,
     });
     onTestFinished(() => member.close({ graceful: false }));
     return member;
@@ -74,7 +81,7 @@ describe.runIf(isInHistory(LATEST_RELEASE))('beside the latest release', () => {
     expect(log.join()).not.toContain('diverged');
   });
 
-  test('PBFT agrees on results and checkpoints, and transfers a state with dates to that release', async () => {
+  test('PBFT agrees on results and checkpoints, and transfers a converted state to that release', async () => {
     const names = ['m1', 'm2', 'm3', 'm4'];
     const pairs = new Map(names.map((name) => [name, generateKeyPairSync('ed25519')]));
     const publicKeys = Object.fromEntries(
@@ -82,6 +89,7 @@ describe.runIf(isInHistory(LATEST_RELEASE))('beside the latest release', () => {
     );
     const { released, start, log } = await setUp(4, (name) => ({
       consensus: 'pbft',
+      stateMachine: () => (names.indexOf(name) < 2 ? new ConvertedCoupons() : new Coupons()),
       signing: { privateKey: pairs.get(name)?.privateKey.export({ type: 'pkcs8', format: 'pem' }), publicKeys },
     }));
     const members = await Promise.all(names.map((name, index) => start(index < 2 ? current : released, name)));
@@ -89,7 +97,14 @@ describe.runIf(isInHistory(LATEST_RELEASE))('beside the latest release', () => {
     await members[3]?.close();
     // Each checkpoint needs the same bytes from both versions, and the log does not reach beyond the second.
     for (let count = 1; count <= 600; count++) expect(await session?.propose(count, PATIENT)).toEqual({ count });
-    expect(await readEnds(await start(released, 'm4'))).toHaveLength(600);
+    const caughtUp = await start(released, 'm4');
+    expect(await readEnds(caughtUp)).toHaveLength(600);
+    for (const member of [members[2], caughtUp]) {
+      await member?.close();
+      expect(
+        await readEnds(await start(current, `${member?.name}`, { stateMachine: () => new ConvertedCoupons() })),
+      ).toHaveLength(600);
+    }
     expect(log.join()).not.toContain('diverged');
   });
 });

@@ -86,6 +86,11 @@ export class CatchUp {
     return this.#hadEntriesAtStart || findConfiguredMember(configuration, this.#host.options.self.id) === undefined;
   }
 
+  /** Whether the log is loaded, and no write from before the start is left to apply. */
+  get hasReplayed(): boolean {
+    return this.#startedAtMs !== NEVER && !this.isBehind;
+  }
+
   /**
    * Whether the member has data worth serving. An empty member, or a new one that is not yet a voter, would wrongly
    * report keys as missing.

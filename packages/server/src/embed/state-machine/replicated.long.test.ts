@@ -232,16 +232,19 @@ describe('a replicated state machine', () => {
     ];
     let deposits = 0;
     for (const snapshot of faultySnapshots) {
+      let hasStarted = false;
       class Broken extends BankMachine {
         override snapshot(): Balances {
-          return snapshot();
+          return hasStarted ? snapshot() : super.snapshot();
         }
       }
       const bank = await start({ dataDirectory, stateMachine: () => new Broken() }, sizes);
+      const { stopped } = bank;
+      hasStarted = true;
       for (let balance: number | null = deposits; balance !== null; deposits = balance ?? deposits) {
         balance = await bank.propose({ account: 'x', amount: 1 }).catch(() => null);
       }
-      expect(await bank.stopped).toMatchObject({
+      expect(await stopped).toMatchObject({
         code: 'SnapshotFailed',
         message: expect.stringMatching(/after entry \d+: (too large|.*promise)/),
       });

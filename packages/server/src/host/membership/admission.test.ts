@@ -206,5 +206,5 @@ it('rejects a greeting that lacks any field but the newest, and accepts the next
   admission.filterFrame(2, CHANNELS.greetings, greeting.subarray(0, -2));
   expect([exchangeFrames(), disconnectedPeers]).toEqual([[false, false], [2]]);
   admission.filterFrame(2, CHANNELS.greetings, greeting.subarray(0, -1));
-  expect([exchangeFrames(), admission.readsBuiltInTags(2)]).toEqual([[true, true], false]);
+  expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 1]);
 });

@@ -38,7 +38,6 @@ function createAdapter(overrides: Partial<UserMachine>) {
     commands: jsonCodec<number>(),
     resultCodec: resultCodec<number>(undefined),
     version: undefined,
-    skipEntries: [],
     directory,
     deliver: (_, result) => outcome.resolve(result),
   });

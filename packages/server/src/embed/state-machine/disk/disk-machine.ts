@@ -52,7 +52,7 @@ export interface SelfCheckingMachine<Command, Result, View> extends DiskStateMac
 }
 
 export interface DiskMachineOptions<Command, Result, View>
-  extends Pick<ExecutionOptions<Result>, 'resultCodec' | 'version' | 'skipEntries'> {
+  extends Pick<ExecutionOptions<Result>, 'resultCodec' | 'version' | 'skippedEntries'> {
   readonly create: () => DiskStateMachine<Command, Result, View>;
   readonly commands: ValueCodec<Command>;
   /** The member's data directory, which this process has locked. */
@@ -177,12 +177,12 @@ export class DiskMachine<Command, Result, View>
     name: string,
     machine: DiskStateMachine<Command, Result, View>,
   ): Promise<OpenState<Command, Result, View>> {
-    const { commands, resultCodec, version, skipEntries } = this.#options;
+    const { commands, resultCodec, version, skippedEntries } = this.#options;
     const execution = new Execution<Result>({
       run: (command, context) => machine.apply(commands.decode(command), context),
       resultCodec,
       version,
-      skipEntries,
+      skippedEntries,
     });
     try {
       if (this.#options.isSelfChecking === true) this.#loadingMachine = machine;

@@ -21,6 +21,7 @@ import {
   withSnapshotOptions,
 } from '../replicated.ts';
 import type { Query, QueryResult } from '../replicated-machine.ts';
+import { SkippedEntries } from '../skipped-entries.ts';
 import type { CodecsOption, DiskStateMachine, NotAsync } from '../state-machine.ts';
 import { DiskMachine } from './disk-machine.ts';
 
@@ -64,6 +65,7 @@ export async function startOnDiskHost<Command, Result, View>(
   const { codecs = {}, version, skipEntries = [] } = options;
   const create = checkedFactory(options.stateMachine, 'open', 'apply', 'commit');
   const results = resultCodec(codecs.result);
+  const skippedEntries = new SkippedEntries(skipEntries, resolved.dataDirectory);
   const observe = observeStart(resolved, REPORTED_METHODS);
   let wake = (): void => undefined;
   const createHosted = (location: StorageLocation) => {
@@ -77,12 +79,18 @@ export async function startOnDiskHost<Command, Result, View>(
       resultCodec: results,
       wake,
       version,
-      skipEntries,
+      skippedEntries,
       directory,
       deliver,
       isSelfChecking,
     });
-    return { machine, durable: machine, revision: () => machine.appliedIndex(), close: () => machine.close() };
+    return {
+      machine,
+      durable: machine,
+      skippedEntries,
+      revision: () => machine.appliedIndex(),
+      close: () => machine.close(),
+    };
   };
   const host = await Host.start<ApplyOutcome, Query<View>, QueryResult, DiskMachine<Command, Result, View>>(
     { ...resolved, state: machineKind(options.stateName), skipEntries },
