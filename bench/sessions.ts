@@ -1,4 +1,4 @@
-/** Compares the processor time of a request that only reads its session, with RegisterStore and with connect-redis. */
+/** Compares the processor time of a request that reads or saves its session, with RegisterStore and with connect-redis. */
 import { once } from 'node:events';
 import { type AddressInfo, createConnection } from 'node:net';
 import { connect } from '@polder/client';
@@ -15,10 +15,14 @@ import { Redis } from './queue/redis.ts';
 const USERS = 2_000;
 const CONCURRENCY = 16;
 
-/** The rounds that precede each measurement. In the first, V8 is still compiling. */
-const WARM_UP_ROUNDS = { cold: 2, warm: 13 };
+/** The rounds of warm-up precede each measurement. In the first, V8 is still compiling. */
+const MEASUREMENTS = [
+  { name: 'read, cold', path: '/', warmUpRounds: 2 },
+  { name: 'read, warm', path: '/', warmUpRounds: 13 },
+  { name: 'save', path: '/save', warmUpRounds: 2 },
+];
 
-/** The times have the order of `WARM_UP_ROUNDS`. */
+/** The times have the order of `MEASUREMENTS`. */
 type Report = Record<'polderMs' | 'redisMs', number[]>;
 
 export async function benchSessions(_progress: unknown, quick: boolean): Promise<Report> {
@@ -43,6 +47,9 @@ async function measure(store: Store, servers: { cpuMs(): number }, rounds: numbe
   if (store instanceof RegisterStore) app.use(saveFirst);
   app.get('/login', (request, response) => void response.end(Object.assign(request.session, { user: 'ann' }).user));
   app.get('/', (request, response) => void response.end(Reflect.get(request.session, 'user')));
+  app.get('/save', (request, response) => {
+    response.end(Reflect.get(Object.assign(request.session, { seenAtMs: performance.now() }), 'user'));
+  });
   const server = app.listen(0, '127.0.0.1');
   await once(server, 'listening');
   const cookies = Array<string>(USERS).fill('');
@@ -58,10 +65,10 @@ async function measure(store: Store, servers: { cpuMs(): number }, rounds: numbe
   try {
     await visitAll('/login');
     const timesMs = [];
-    for (const warmUpRounds of Object.values(WARM_UP_ROUNDS)) {
-      for (let round = 0; round < warmUpRounds; round++) await visitAll('/');
+    for (const { path, warmUpRounds } of MEASUREMENTS) {
+      for (let round = 0; round < warmUpRounds; round++) await visitAll(path);
       const startMs = cpuMs();
-      for (let round = 0; round < rounds; round++) await visitAll('/');
+      for (let round = 0; round < rounds; round++) await visitAll(path);
       timesMs.push((cpuMs() - startMs) / rounds / USERS);
     }
     return timesMs;
@@ -91,7 +98,7 @@ async function visit(port: number, path: string, users: Iterable<number>, cookie
 export function formatSessions({ polderMs, redisMs }: Report): string {
   return markdownTable(
     ['CPU per request', 'Polder, ms', 'connect-redis, ms', 'Polder / connect-redis'],
-    Object.keys(WARM_UP_ROUNDS).map((name, index) => [
+    MEASUREMENTS.map(({ name }, index) => [
       name,
       ...[polderMs, redisMs].map((timesMs) => timesMs[index]?.toFixed(2) ?? ''),
       formatQuotient(polderMs[index], redisMs[index]),

@@ -6,10 +6,8 @@ import { promisify } from 'node:util';
 import { ClientError } from '@polder/client';
 import { RegisterStore, saveFirst } from '@polder/client/express-session';
 import { startCluster } from '@polder/server';
-import { seedCount } from '@polder/test-support/seeds';
 import express from 'express';
 import session from 'express-session';
-import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 
 const MINUTE = 60_000;
@@ -216,7 +214,7 @@ test.each([
   const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
   onTestFinished(() => warn.mockRestore());
   const degrade = async (send) => ({ ...(await send()), isDegraded: true });
-  const store = new RegisterStore(intercept(degrade, degrade, degrade), { onDegraded });
+  const store = new RegisterStore(intercept(...Array(10).fill(degrade)), { onDegraded });
   await store.set('a', create('ann'));
   expect((await store.get('a')).user).toBe('ann');
   expect(warn.mock.calls).toEqual([[expect.stringContaining('onDegraded'), { code: 'CallbackFailed' }]]);
@@ -400,7 +398,7 @@ test.each([
   await vi.waitFor(async () => expect(await listKeys()).toEqual(['sess:a/revoked']), 60_000);
 });
 
-describe('a request saves only its changes', () => {
+describe('a save that overlaps another', () => {
   const call = (session, method) => promisify(session[method]).call(session);
   const load = (store, id = 'a') => promisify(store.load).call(store, id);
 
@@ -427,137 +425,123 @@ describe('a request saves only its changes', () => {
     return slow;
   }
 
-  const PATHS = ['page', 'theme', 'cart.milk', 'cart.tea', 'cart.gifts.card', 'cart.gifts.bow', 'user', 'user.seen'];
-
-  /** Sets or deletes a field, unless the object that holds it is gone. */
-  function applyChange(session, path, value) {
-    const names = path.split('.');
-    const name = names.pop();
-    const parent = names.reduce((object, each) => object?.[each], session);
-    if (value === undefined) delete parent?.[name];
-    else if (parent !== undefined) parent[name] = value;
-  }
-
-  test('parallel requests in several processes have the effect of their changes, in the order of their saves', async () => {
-    const step = fc.record({
-      index: fc.nat(2),
-      action: fc.constantFrom('set', 'set', 'set', 'delete', 'save', 'save', 'touch', 'reload'),
-      path: fc.constantFrom(...PATHS),
-    });
-    let serial = 0;
-    const play = async (steps) => {
-      const id = `s${++serial}`;
-      const model = { user: { name: 'ann' }, cart: { milk: 1, gifts: {} } };
-      await createStore(model, {}, id);
-      const stores = [0, 1].map(() => new RegisterStore(registers));
-      const requests = await Promise.all([0, 1, 2].map(async (index) => (await load(stores[index % 2], id)).req));
-      const unsaved = requests.map(() => new Map());
-      for (const { index, action, path } of steps) {
-        const { session, sessionStore } = requests[index];
-        const changes = unsaved[index];
-        if (action === 'set' || action === 'delete') {
-          // Nobody logs in again, and every value is new.
-          const value = action === 'delete' || path === 'user' ? undefined : [++serial];
-          const before = JSON.stringify(session);
-          if (!changes.has(path)) applyChange(session, path, value);
-          if (JSON.stringify(session) !== before) changes.set(path, value);
-          continue;
-        }
-        if (action === 'touch') await sessionStore.touch(id, session.touch());
-        else await call(session, action);
-        if (action === 'save') for (const change of changes) applyChange(model, ...change);
-        if (action !== 'touch') changes.clear();
-        expect(await read(sessionStore, id)).toEqual(model);
-      }
-    };
-    const steps = fc.array(step, { minLength: 30, maxLength: 30 });
-    await fc.assert(fc.asyncProperty(steps, play), { numRuns: seedCount({ sample: 60, full: 1_000 }) });
+  test.each([
+    ['reads the field', (s) => s.user],
+    ['changes something within the field', (s) => (s.user.isVerified = true)],
+    ['tests for the field', (s) => 'user' in s],
+    ['tests for its own field', (s) => Object.hasOwn(s, 'user')],
+    ['lists the fields', (s) => Object.keys(s)],
+    ['serializes the session', (s) => JSON.stringify(s)],
+  ])('is refused, and stores nothing, if a field has changed and its request %s', async (_, use) => {
+    const store = await createStore({ user: { id: 1 } });
+    const saving = race(
+      store,
+      (s) => delete s.user,
+      (s) => [use(s), (s.page = 1)],
+    );
+    const message = expect.stringMatching(/"user".*reload/);
+    await expect(saving).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied', status: 409, message });
+    expect([await read(store), await listKeys()]).toEqual([{}, ['sess:a/saved']]);
   });
 
   test.each([
+    ['the cookie has changed', {}, (s) => (s.cookie.maxAge = 2 * MINUTE)],
     [
-      'create one object',
-      {},
-      (s) => (s.order = { id: 1, isPaid: true }),
-      (s) => (s.order = { id: 2 }),
-      { order: { id: 2 } },
-    ],
-    [
-      'replace one object',
-      { tenant: { id: 'a', role: 'viewer' } },
-      (s) => (s.tenant = { id: 'c', role: 'admin' }),
-      (s) => (s.tenant = { id: 'b', role: 'viewer' }),
-      { tenant: { id: 'b', role: 'viewer' } },
-    ],
-    ['log out and in', { user: { id: 1 } }, (s) => delete s.user, (s) => (s.user = { id: 2 }), { user: { id: 2 } }],
-    [
-      'fill a cart that was emptied',
-      { cart: { milk: 1 } },
-      (s) => (s.cart = {}),
-      (s) => (s.cart.tea = 1),
-      { cart: {} },
-    ],
-    [
-      'replace and change a user',
-      { auth: { user: { id: 1 } } },
-      (s) => (s.auth.user = { id: 2 }),
-      (s) => Object.assign(s.auth, { user: Object.assign(s.auth.user, { isVerified: true }), seen: 1 }),
-      { auth: { user: { id: 2 }, seen: 1 } },
-    ],
-    ['change one array', { list: [1] }, (s) => s.list.push(2), (s) => s.list.push(3), { list: [1, 3] }],
-    ['clear and change a user', { user: { id: 1 } }, (s) => (s.user = null), (s) => (s.user.seen = 1), { user: null }],
-    [
-      'use the names of Object.prototype',
-      { cart: {} },
-      (s) => (s.cart.constructor = 1),
-      (s) => Object.defineProperty(s.cart, '__proto__', { value: 2, enumerable: true }),
-      JSON.parse('{"cart":{"constructor":1,"__proto__":2}}'),
-    ],
-  ])('two requests that %s are merged', async (_, initial, changeFast, changeSlow, expected) => {
-    const store = await createStore(initial);
-    await race(store, changeFast, changeSlow);
-    expect(JSON.stringify(await read(store))).toBe(JSON.stringify(expected));
-  });
-
-  test.each([
-    ['nobody changes maxAge', {}, (s) => (s.user = 'ann'), 10],
-    ['the other request extends maxAge', {}, (s) => (s.cookie.maxAge = 600 * MINUTE), 600],
-    ['the other request shortens maxAge', {}, (s) => (s.cookie.maxAge = 2 * MINUTE), 2],
-    [
-      'ttl depends on what the other request sets',
+      'the option ttl reads a field that has changed',
       { ttl: ({ user }) => (user ? 6_000 : 600) },
       (s) => (s.user = 'ann'),
-      100,
     ],
-    ['ttl reads the cookie', { ttl: ({ cookie }) => cookie.maxAge / 1_000 }, (s) => (s.user = 'ann'), 5],
-  ])('a slow save and its touch keep the lifetime if %s', async (_, options, changeFast, minutes) => {
+  ])('is refused if %s', async (_, options, changeFast) => {
+    const store = await createStore({}, options);
+    await expect(race(store, changeFast, (s) => (s.page = 1))).rejects.toMatchObject({ code: 'Conflict' });
+  });
+
+  test('stores what its request has assigned, even the value that it had loaded', async () => {
+    const store = await createStore({ user: null, role: 'viewer' });
+    await race(
+      store,
+      (s) => Object.assign(s, { user: 'ann', role: 'admin', theme: 'dark' }),
+      (s) => Object.assign(s, { user: 'bob', role: 'viewer' }).user,
+    );
+    expect(await read(store)).toEqual({ user: 'bob', role: 'viewer', theme: 'dark' });
+  });
+
+  test('is refused if a field of its earlier save has changed, and succeeds after a reload', async () => {
+    const store = await createStore({});
+    const first = await load(store);
+    await call(Object.assign(first, { user: 'ann' }), 'save');
+    await call(Object.assign(await load(store), { user: 'bob' }), 'save');
+    await expect(call(Object.assign(first, { isAdmin: true }), 'save')).rejects.toMatchObject({ code: 'Conflict' });
+    await call(first, 'reload');
+    await call(Object.assign(first.req.session, { page: 1 }), 'save');
+    expect(await read(store)).toEqual({ user: 'bob', page: 1 });
+  });
+
+  test('is applied once if the answer to its write is lost, and keeps its claim meanwhile', async () => {
+    const store = await createStore({ visits: 1 });
+    let keys;
+    const loseAnswer = async (send) => {
+      await send();
+      throw new ClientError('NoAnswer', 'unknown', 'The member is gone.');
+    };
+    const observe = async (send) => ((keys = await listKeys()), send());
+    const session = await load(new RegisterStore(intercept((send) => send(), loseAnswer, observe)));
+    session.visits++;
+    await call(session, 'save');
+    expect([await read(store), keys.length, await listKeys()]).toEqual([{ visits: 2 }, 2, ['sess:a/saved']]);
+  });
+
+  test('waits until the claim of a dead process has expired', async () => {
     await createStore({});
-    const store = new RegisterStore(registers, options);
+    await registers.write('sess:a/claim/dead', 'true', { ttl: '10s' });
+    const expire = vi.fn((send) => (pass(1), send()));
+    const store = new RegisterStore(
+      intercept(
+        (send) => send(),
+        (send) => send(),
+        expire,
+      ),
+    );
+    await call(Object.assign(await load(store), { page: 1 }), 'save');
+    expect([await read(store), expire.mock.calls.length]).toEqual([{ page: 1 }, 1]);
+  });
+
+  test('claims the session again if its process was paused for as long as a claim lasts', async () => {
+    await createStore({});
+    const now = performance.now.bind(performance);
+    onTestFinished(() => void vi.restoreAllMocks());
+    const pause = async (send) => {
+      const result = await send();
+      vi.spyOn(performance, 'now').mockImplementation(() => now() + 9_000);
+      return result;
+    };
+    const write = vi.fn((send) => send());
+    await call(Object.assign(await load(new RegisterStore(intercept(pause, write, write))), { page: 1 }), 'save');
+    expect(write).toHaveBeenCalledTimes(2);
+  });
+
+  test('passes on the assignments of the fields that it leaves alone, for processes that merge', async () => {
+    const store = await createStore({ user: { id: 1 }, cart: { gifts: {} } });
+    const readSave = async () => (await registers.read('sess:a/saved')).entry.json();
+    const assignments = { '"user"': 1, '"cart""gifts"': 2 };
+    await registers.write('sess:a/saved', JSON.stringify({ ...(await readSave()), assignments }));
+    await call(Object.assign(await load(store), { user: { id: 2 } }), 'save');
+    expect((await readSave()).assignments).toEqual({ '"cart""gifts"': 2 });
+  });
+
+  test('renews the lifetime, as does its touch', async () => {
+    const store = await createStore({});
     pass(5);
-    const slow = await race(store, changeFast, (session) => (session.page = 1));
+    const slow = await race(
+      store,
+      (s) => (s.user = 'ann'),
+      (s) => (s.page = 1),
+    );
     await store.touch('a', slow.touch());
-    pass(minutes - 0.5);
+    pass(9.5);
     expect(await store.get('a')).not.toBeNull();
     pass(1);
     expect(await store.get('a')).toBeNull();
-  });
-
-  test('an assigned object takes the changes of those who hold it, and never those of a former holder', async () => {
-    const store = await createStore({ user: { id: 1 } });
-    const [former, assigner] = [await load(store), await load(store)];
-    await call(Object.assign(assigner, { user: { id: 2 } }), 'save');
-    const later = await load(store);
-    for (const [name, session] of [
-      ['a', former],
-      ['b', later],
-      ['c', assigner],
-      ['d', former],
-      ['e', later],
-    ]) {
-      session.user[name] = true;
-      await call(session, 'save');
-    }
-    expect(await read(store)).toEqual({ user: { id: 2, b: true, c: true, e: true } });
   });
 
   test('a member that lacks the latest save does not make the next one undo a change', async () => {
