@@ -201,6 +201,12 @@ test('a handler that reloads after a conflict keeps its response', async () => {
   expect(await site.overlap(retry, count)).toMatchObject({ status: 200, body: 2 });
 });
 
+test('a change after a reload is saved, even if it restores what the request had loaded first', async () => {
+  const site = await startSite();
+  await site.overlap((s, request) => call(s, 'reload').then(() => (request.session.visits = 0)), count);
+  expect((await site.show()).visits).toBe(0);
+});
+
 test.each(['/', '/a/b', '/a/?next=/b', '//other.example/', '/a:b'])(
   'a refused GET of %s is redirected to itself, without cookies',
   async (path) => {
