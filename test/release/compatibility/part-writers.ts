@@ -339,7 +339,6 @@ async function writeSqlite(directory: string, isKilled = false): Promise<Expecte
   return { migrations, rows, insert, nextId: 100 };
 }
 
-/** The folder has no journal, so each migration is also recorded as `checked:NAME`. */
 async function writeMigrationFolder(directory: string): Promise<ExpectedMigrationFolder> {
   await using members = await startSqlite(directory);
   const files = {
@@ -350,7 +349,7 @@ async function writeMigrationFolder(directory: string): Promise<ExpectedMigratio
   return { files, steps: await readRows(members[0], 'select * from steps') };
 }
 
-/** A list with functions is also recorded as `list:NAME`. */
+/** Each migration is also recorded as `list:NAME`. */
 async function writeMigrationList(directory: string): Promise<ExpectedMigrationList> {
   await using members = await startSqlite(directory);
   const names = ['first', 'second'];

@@ -51,13 +51,9 @@ test.concurrent.each(casesOf('sqlite-folder'))(
   async ({ commit, part }) => {
     const { files, steps } = readExpected<ExpectedMigrationFolder>(commit, part);
     await using members = await startSqlite(unpackPart(commit, part));
-    // Without the `checked:` records, this file would count as one that an earlier release has passed over.
-    await expect(migrateFiles(members[0], { ...files, '15_unsupported.js': '' })).rejects.toMatchObject({
-      code: 'MigrationRefused',
-    });
-    // The `checked-sql:` records say the same of a stray SQL file, which 0.5.0 passed over.
-    const withStray = migrateFiles(members[0], { ...files, 'U15__stray.sql': 'select 1;' });
-    expect(await withStray.catch(({ code }) => code)).toBe(commit === '636bc6af' ? undefined : 'MigrationRefused');
+    const renamed = Object.fromEntries(Object.entries(files).map(([name, sql]) => [`0${name}`, `${sql}\n`]));
+    await expect(migrateFiles(members[0], renamed)).rejects.toMatchObject({ code: 'MigrationRefused' });
+    // The `checked:` and `checked-sql:` records do not count as missing migrations.
     await migrateFiles(members[0], { ...files, '99_new.sql': 'insert into steps values (99);' });
     for (const db of members) expect(await readRows(db, 'select * from steps'), db.name).toEqual([...steps, '[99]']);
   },
@@ -72,6 +68,9 @@ test.concurrent.each(casesOf('sqlite-list'))(
       code: 'MigrationRefused',
     });
     await migrateFunctions(members[0], [...names, 'new']);
+    const squash = { name: 'squash', sql: "insert into runs values ('squash')" };
+    const replaced = Object.fromEntries(['runs', ...names, 'new'].map((name) => [name, squash.name]));
+    await members[0].migrate([squash], { ...PATIENT, replaced });
     expect(await readRows(members[0], 'select * from runs')).toEqual([...names, 'new'].map((name) => `["${name}"]`));
   },
 );

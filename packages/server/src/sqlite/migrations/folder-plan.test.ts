@@ -1,67 +1,83 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { readMigrationFiles } from 'drizzle-orm/migrator';
 import { expect, it } from 'vitest';
 import { DRIZZLE_TABLE, planFolder } from './folder-plan.ts';
+import type { MigrateOptions } from './migration.ts';
+import { PlainDatabase } from './plain-database.test-support.ts';
 
-const VERBS: Record<string, string> = { x: 'drop', y: 'drop', r: 'insert into new select * from r; drop' };
+const REFUSED = { code: 'MigrationRefused' };
+const toSql = (letter: string): string =>
+  `insert into log values ('${letter}');\n${letter === 'r' ? 'drop table if exists rebuilt;' : ''}`;
 
-/** In a tag such as `a10`, the letter stands for the SQL and the number for the timestamp. */
+/** In a tag such as `a10`, the letter stands for the SQL and the number for the timestamp. `r` drops a table. */
 function writeFolder(tags: string, lineEnding = '\n') {
   const folder = temporaryDirectory();
   const entries = tags.split(' ').map((tag) => ({ tag, when: Number(tag.slice(1)) }));
   mkdirSync(join(folder, 'meta'));
   writeFileSync(join(folder, 'meta', '_journal.json'), JSON.stringify({ entries }));
   for (const { tag } of entries)
-    writeFileSync(join(folder, `${tag}.sql`), `${VERBS[tag.charAt(0)] ?? 'create'} table ${tag[0]};${lineEnding}`);
+    writeFileSync(join(folder, `${tag}.sql`), toSql(tag.charAt(0)).replace('\n', lineEnding));
   return folder;
 }
 
-async function findApplied(appliedByDrizzle: string, journal: string, lineEnding?: string, baseline?: string) {
-  const database = new DatabaseSync(':memory:');
-  database.exec(`create table ${DRIZZLE_TABLE} (hash, created_at)`);
-  for (const { hash, folderMillis } of readMigrationFiles({
-    migrationsFolder: writeFolder(appliedByDrizzle, lineEnding),
-  }))
-    database.prepare(`insert into ${DRIZZLE_TABLE} values (?, ?)`).run(hash, folderMillis);
-  const plan = await planFolder(writeFolder(journal), baseline, DRIZZLE_TABLE);
-  return plan.findAppliedElsewhere?.(database, () => false).applied ?? new Set();
+function open(appliedByDrizzle?: string, lineEnding?: string) {
+  const database = new PlainDatabase(`create table log (letter); create table ${DRIZZLE_TABLE} (hash, created_at)`);
+  const insert = database.sqlite.prepare(`insert into ${DRIZZLE_TABLE} values (?, ?)`);
+  if (appliedByDrizzle !== undefined)
+    for (const { hash, folderMillis } of readMigrationFiles({
+      migrationsFolder: writeFolder(appliedByDrizzle, lineEnding),
+    }))
+      insert.run(hash, folderMillis);
+  /** Resolves with the letters of all migrations that Polder has run. */
+  const start = async (tags: string, options: MigrateOptions = {}): Promise<string> => {
+    await database.start(await planFolder(writeFolder(tags), options, DRIZZLE_TABLE));
+    return database.column('select letter from log').join('');
+  };
+  return { database, start };
 }
 
 it.each([
-  ['timestamps out of order', 'a10 b30 c20', 'a10 b30 c20', 'a10 b30 c20'],
-  ['a merged entry that Drizzle skipped', 'a10 b30', 'a10 c20 b30', 'a10 b30'],
-  ['an edited file', 'a10', 'b10 c20', 'b10'],
-  ['a new timestamp', 'a10 b20', 'a10 c30 b40', 'a10 b40'],
-  ['the same SQL twice', 'a10 b30', 'a10 b20 b30 b40', 'a10 b30'],
-  ['the same timestamp twice', 'b10', 'a10 b10', 'b10'],
-  ['a squashed journal', 'a10 b20 c30', 's25 d40', 's25'],
-  ['the SQL of a squashed entry again', 'a10 b20', 's15 b30', 's15'],
-  ['a squashed head', 'a10 b20 c30', 's25 c30 d40', 's25 c30'],
-])('finds what Drizzle has applied, with %s', async (_, appliedByDrizzle, journal, expected) => {
+  ['timestamps out of order', 'a10 b30 c20', 'a10 b30 c20 d40', 'd'],
+  ['the same SQL twice', 'a10 b20', 'a10 b20 b30', 'b'],
+  ['the same timestamp twice', 'a10', 'a10 b10', 'b'],
+  ['a row that concurrent migrators wrote twice', 'a10 a10', 'a10 b20', 'b'],
+])("takes over Drizzle's table with %s", async (_, appliedByDrizzle, journal, expected) => {
   for (const lineEnding of ['\n', '\r\n'])
-    expect(await findApplied(appliedByDrizzle, journal, lineEnding)).toEqual(new Set(expected.split(' ')));
+    expect(await open(appliedByDrizzle, lineEnding).start(journal)).toBe(expected);
 });
 
-it('refuses an entry that may be either a squash or a merge', async () => {
-  await expect(findApplied('a10 b20 c30', 'a10 s25')).rejects.toMatchObject({ code: 'MigrationRefused' });
+it.each([
+  ['a skipped entry', 'a10 b30', 'a10 c20 b30', 'c20'],
+  ['an edited file', 'a10', 'b10', 'b10'],
+  ['a squashed journal', 'a10 b20 c30', 's25', 's25'],
+])("asks for a baseline once, if Drizzle's table shows %s", async (_, appliedByDrizzle, journal, baseline) => {
+  const { start } = open(appliedByDrizzle);
+  await expect(start(journal)).rejects.toThrow('baseline: ');
+  await start(journal, { baseline });
+  expect(await start(`${journal} d40`)).toBe('d');
 });
 
-it('refuses a destructive entry that Drizzle skipped, if later entries build on its absence', async () => {
-  await expect(findApplied('a10 b30 c40', 'a10 b30 x20 c40')).rejects.toMatchObject({ code: 'MigrationRefused' });
-  expect(await findApplied('a10 b30', 'a10 b30 x20')).toEqual(new Set(['a10', 'b30']));
+it('misses a migration that only Drizzle has recorded, under its timestamp', async () => {
+  const { start } = open('a10 b20');
+  await start('a10');
+  await expect(start('a10 b30')).rejects.toThrow('replaced: {"20":"b30"}');
+  expect(await start('a10 b30 c40', { replaced: { 20: 'b30' } })).toBe('c');
 });
 
-it('refuses a table rebuild that is older than an applied migration, until a baseline confirms it', async () => {
-  await expect(findApplied('a10 b30', 'a10 b30 r20')).rejects.toThrow('["r20"]');
-  expect(await findApplied('a10 b30', 'a10 b30 r20', '\n', 'b30')).not.toContain('r20');
-  expect(await findApplied('a10 b30', 'a10 b30 r40')).not.toContain('r40');
+it("takes over Drizzle's table for a folder without a journal", async () => {
+  const { database } = open('a10');
+  const folder = temporaryDirectory();
+  for (const letter of 'ab') writeFileSync(join(folder, `1_${letter}.sql`), toSql(letter));
+  await database.start(await planFolder(folder, {}));
+  expect(database.column('select letter from log')).toEqual(['b']);
 });
 
-it('names all skipped migrations, and a baseline settles only those that it reaches', async () => {
-  const history = ['a30 b40 c50', 'a30 x10 b40 y20 c50', '\n'] as const;
-  await expect(findApplied(...history)).rejects.toThrow('["x10","y20"]');
-  await expect(findApplied(...history, 'x10')).rejects.toThrow('["y20"]');
+it('refuses to drop a table in an entry that is older than an applied one, but not in a new database', async () => {
+  const { start } = open();
+  await start('a10 b30');
+  await expect(start('a10 b30 r20')).rejects.toMatchObject(REFUSED);
+  expect(await start('a10 b30 r40')).toBe('abr');
+  expect(await open().start('a10 b30 r20')).toBe('abr');
 });

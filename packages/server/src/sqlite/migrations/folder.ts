@@ -21,7 +21,7 @@ export interface FolderMigration extends UpSection {
 }
 
 /** A `numbered` file or folder has no SQL to run, and a `stray` SQL file is outside the layout. */
-export type Unsupported = 'numbered' | 'stray';
+type Unsupported = 'numbered' | 'stray';
 
 interface Folder {
   readonly migrations: FolderMigration[];

@@ -2,16 +2,12 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
-import { queryColumn, startSingleMember } from '../cluster.test-support.ts';
-import type { Migration } from '../index.ts';
+import { queryColumn, SqliteCluster, startSingleMember } from '../cluster.test-support.ts';
+import { kysely, migrate as migrateKysely } from '../orm/kysely.ts';
 
 const REFUSED = { code: 'MigrationRefused', outcome: 'notApplied' };
 const CREATE = 'create table if not exists log (text);\ninsert into log values (1)';
 const TABLE = { name: 'table', sql: 'create table log (text)' };
-const logName = (name: string): Migration => ({
-  name,
-  run: async (execute) => void (await execute('insert into log values (?)', [name])),
-});
 
 async function start() {
   const db = await startSingleMember();
@@ -70,24 +66,30 @@ it.each([
   expect(await readLog()).toEqual([1]);
 });
 
-it('a new function is refused while one of its own list has vanished, but not one of another list', async () => {
-  const { db, readLog } = await start();
-  await db.migrate([TABLE]);
-  await db.migrate([TABLE, logName('fix')]);
-  await db.migrate([logName('1 shop')]);
-  await expect(db.migrate([TABLE, logName('cents')])).rejects.toMatchObject(REFUSED);
-  await db.migrate([TABLE]);
-  await db.migrate([logName('1 shop'), logName('2 fix')]);
-  await db.migrate([TABLE, logName('fix'), logName('tags')]);
-  await expect(db.migrate([logName('tags'), logName('cents')])).rejects.toMatchObject(REFUSED);
-  await expect(db.migrate([logName('01 shop'), logName('02 fix')])).rejects.toMatchObject(REFUSED);
-  expect(await readLog()).toEqual(['fix', '1 shop', '2 fix', 'tags']);
+it('of two releases that start together with different names for one migration, one is refused', async () => {
+  const [a, b, c] = await new SqliteCluster().startAll();
+  await a.migrate([TABLE]);
+  const outcomes = await Promise.allSettled(
+    [b, c].map((db) => db.migrate([TABLE, { name: db.name, sql: 'insert into log values (1)' }])),
+  );
+  expect(outcomes.filter(({ status }) => status === 'rejected')).toMatchObject([{ reason: REFUSED }]);
+  expect(await queryColumn(a, 'select text from log')).toEqual([1]);
 });
 
-it('a function that was recorded without a list joins the first list that names it', async () => {
+it('a second history of Kysely is refused until its names differ', async () => {
   const { db, readLog } = await start();
-  for (const migration of [TABLE, logName('fix')]) await db.migrate(migration);
-  await db.migrate([TABLE, logName('fix')]);
-  await expect(db.migrate([TABLE, logName('cents')])).rejects.toMatchObject(REFUSED);
-  expect(await readLog()).toEqual(['fix']);
+  const migrate = (text: string, name: string): Promise<void> =>
+    migrateKysely(kysely(db), {
+      migrationTableName: text,
+      provider: {
+        getMigrations: async () => ({
+          [name]: { up: async (tx) => void (await tx.insertInto('log').values({ text }).execute()) },
+        }),
+      },
+    });
+  await db.migrate(TABLE);
+  await migrate('auth', '001_init');
+  await expect(migrate('shop', '001_init')).rejects.toMatchObject(REFUSED);
+  await migrate('shop', 'shop_001_init');
+  expect(await readLog()).toEqual(['auth', 'shop']);
 });

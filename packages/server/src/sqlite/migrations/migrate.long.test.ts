@@ -50,26 +50,6 @@ it('the migrations up to the baseline are recorded without being run, but not in
   expect(await queryColumn(db, SELECT_TABLES)).toEqual(['a', 'c']);
 });
 
-it('a vanished name identifies one renamed migration', async () => {
-  const db = await startSingleMember();
-  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  onTestFinished(() => emitWarning.mockRestore());
-  await db.migrate('create table log (a)');
-  const step = (name: string) => ({ name, sql: 'insert into log values (1)' });
-  for (const [names, count] of [
-    ['a', 1],
-    ['b', 1],
-    ['a', 1],
-    ['bc', 2],
-    ['def', 3],
-  ] as const) {
-    await db.migrate(names.split('').map(step));
-    expect(await queryColumn(db, 'select count(*) from log'), names).toEqual([count]);
-  }
-  await db.migrate(step('alone'));
-  expect(await queryColumn(db, 'select count(*) from log')).toEqual([4]);
-});
-
 it('a file with an ambiguous down comment is refused, unless it is already applied', async () => {
   const db = await startSingleMember();
   const folder = temporaryDirectory();

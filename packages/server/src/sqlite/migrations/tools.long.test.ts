@@ -7,6 +7,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { queryColumn, startSingleMember } from '../cluster.test-support.ts';
 import { readFolder } from './folder.ts';
+import { planMigrations } from './migration.ts';
 import { assertNoOtherHistory } from './other-tools-history.ts';
 
 const readMigrations = async (path: string | URL) => (await readFolder(path)).migrations;
@@ -170,21 +171,6 @@ describe('a folder that 0.4.0 has applied', () => {
     await db.migrateFolder(writeFiles(files));
     expect([await readLog(), listWarnings()]).toEqual([before, []]);
   });
-
-  it('opens with the files that were skipped, but no new migration passes one', async () => {
-    const { db, readLog, listWarnings } = await start();
-    const files = { '1_a.sql': log('1'), '3_a.sql': log('3') };
-    await db.migrate(toList(files));
-    const folder = writeFiles({ ...files, '2_a.go': '', '4_a.go': '' });
-    await db.migrateFolder(folder, { baseline: '3_a' });
-    expect(listWarnings()).toEqual(['MigrationSkipped']);
-    writeFiles({ '5_a.sql': log('5') }, folder);
-    await expect(db.migrateFolder(folder)).rejects.toMatchObject(refusalOf('4_a.go'));
-    rmSync(join(folder, '4_a.go'));
-    await db.migrateFolder(folder);
-    await db.migrateFolder(folder);
-    expect(await readLog()).toEqual(['1', '3', '5']);
-  });
 });
 
 it('runs the whole of an up file whose header mentions its down migration', async () => {
@@ -247,21 +233,13 @@ it.each([undefined, '1_undo_a.sql'])(
   },
 );
 
-it('opens a folder that 0.5.0 has applied, with the SQL files that it skipped or ran by mistake', async () => {
-  const { db, readLog, listWarnings } = await start();
+it('opens a folder that 0.5.0 has applied, with an SQL file that it ran by mistake', async () => {
+  const { db, readLog } = await start();
   const applied = ['1_a', '1_a.down.1', '3_a'];
-  await db.migrate(
-    applied.flatMap((name) => [
-      { name, sql: log(name) },
-      { name: `checked:${name}`, sql: `-- ${name}` },
-    ]),
-  );
+  await db.migrate(applied.map((name) => ({ name, sql: log(name) })));
   const files = Object.fromEntries(applied.map((name) => [`${name}.sql`, log(name)]));
-  const folder = writeFiles({ ...files, '2.do.rollback.sql': log('2'), 'seeds/dev.sql': '', '4_undo.sql': log('4') });
-  await db.migrateFolder(folder);
-  expect([await readLog(), listWarnings()]).toEqual([[...applied, '4'], Array(2).fill('MigrationSkipped')]);
-  writeFiles({ '5.do.rollback.sql': '' }, folder);
-  await expect(db.migrateFolder(folder)).rejects.toMatchObject(refusalOf('5.do.rollback.sql'));
+  await db.migrateFolder(writeFiles({ ...files, '4_undo.sql': log('4') }));
+  expect(await readLog()).toEqual([...applied, '4']);
 });
 
 describe("another tool's history", () => {
@@ -270,7 +248,13 @@ describe("another tool's history", () => {
   const check = (sql: string) => () => {
     const database = new DatabaseSync(':memory:');
     database.exec(sql);
-    assertNoOtherHistory(database, ['001_a', '002_b', '003_c']);
+    assertNoOtherHistory(
+      database,
+      planMigrations(
+        ['001_a', '002_b', '003_c'].map((name) => ({ name, sql: '' })),
+        {},
+      ),
+    );
   };
 
   it.each([
@@ -282,7 +266,7 @@ describe("another tool's history", () => {
     table('migrations (id, name)', "(1, 'a'), (2, 'b')"),
     table('shop_migration_log (file)', "('db/002_b.sql')"),
     'pragma user_version = 2',
-  ])('suggests a baseline after %s', (sql) => expect(check(sql)).toThrow('seems to be "002_b"'));
+  ])('suggests a baseline after %s', (sql) => expect(check(sql)).toThrow('baseline: "002_b"'));
 
   it('names the migrations that it has skipped', () =>
     expect(check(table('schema_migrations (version)', '(1), (3)'))).toThrow('lacks ["002_b"]'));

@@ -1,0 +1,150 @@
+import { describe, expect, it } from 'vitest';
+import { hashSql } from '../sql/internal-tables.ts';
+import { type MigrateOptions, type Migration, planMigrations } from './migration.ts';
+import { PlainDatabase } from './plain-database.test-support.ts';
+
+const REFUSED = { code: 'MigrationRefused', outcome: 'notApplied' };
+const log = (name: string): string => `insert into log values ('${name}')`;
+const toSql = (name: string, sql = log(name)): Migration => ({ name, sql });
+const toFunction = (name: string, sql = log(name)): Migration => ({
+  name,
+  run: async (execute) => void (await execute(sql)),
+});
+
+function open(sql = '') {
+  const database = new PlainDatabase(`create table log (name); ${sql}`);
+  return { database, readLog: () => database.column('select name from log').join(' ') };
+}
+
+describe.each([
+  ['SQL', toSql],
+  ['functions', toFunction],
+])('a list of %s', (_, create) => {
+  const list = (names: string, options: MigrateOptions = {}) =>
+    planMigrations(
+      names.split(' ').map((name) => create(name)),
+      options,
+    );
+
+  it('is refused with the options that rename or delete a missing migration', async () => {
+    const { database, readLog } = open();
+    await database.start(list('a b'));
+    await database.start(list('a'));
+    await expect(database.start(list('a c'))).rejects.toThrow(/replaced: \{"b":"c"\}.*replaced: \{"b":null\}/);
+    await database.start(list('a c', { replaced: { b: 'c' } }));
+    await database.start(list('a d', { replaced: { c: null } }));
+    await database.start(list('a d e'));
+    expect(readLog()).toBe('a b d e');
+  });
+
+  it('records a squash after all its parts, runs it after none, and refuses it after some', async () => {
+    const squash = list('s', { replaced: { a: 's', b: 's' } });
+    const [whole, empty, lagging] = [open(), open(), open()];
+    await whole.database.start(list('a b'));
+    await lagging.database.start(list('a'));
+    for (const { database } of [whole, empty]) for (const plan of [squash, list('a b')]) await database.start(plan);
+    await expect(lagging.database.start(squash)).rejects.toThrow('replaces ["b"]');
+    expect([whole, empty, lagging].map(({ readLog }) => readLog())).toEqual(['a b', 's', 'a']);
+  });
+
+  it('refuses a squash under the name of its first part if the other parts are lacking', async () => {
+    const { database } = open();
+    await database.start(list('a'));
+    const squash = (options: MigrateOptions) =>
+      planMigrations([create('a', log('a b'))], { replaced: { b: 'a' }, ...options });
+    await expect(database.start(squash({}))).rejects.toThrow('baseline: "a"');
+    await database.start(squash({ baseline: 'a' }));
+  });
+
+  it('grows beside other lists, but a new list must come after them', async () => {
+    const { database, readLog } = open();
+    await database.start(list('a'), list('x'));
+    await database.start(list('a b'), list('x y'));
+    await expect(database.start(list('n'), list('a b'), list('x y'))).rejects.toMatchObject(REFUSED);
+    await database.start(list('a b'), list('x y'), list('n'));
+    expect(readLog()).toBe('a x b y n');
+  });
+
+  it('misses the migrations of a list that it has absorbed', async () => {
+    const { database } = open();
+    await database.start(list('a'), list('x'));
+    await database.start(list('a x'));
+    await expect(database.start(list('a y'))).rejects.toMatchObject(REFUSED);
+  });
+
+  it('learns its members from one start without a new migration, if the history has no lists', async () => {
+    const { database, readLog } = open("insert into polder_migrations values ('a', '', null), ('x', '', null)");
+    await expect(database.start(list('a b'), list('x'))).rejects.toMatchObject(REFUSED);
+    await database.start(list('a'), list('x'));
+    await database.start(list('a b'), list('x'));
+    expect(readLog()).toBe('b');
+  });
+
+  it('runs a late migration, unless it drops a table', async () => {
+    const { database, readLog } = open('create table old (id)');
+    const drop = create('drop', '/* rebuild */ DROP TABLE old');
+    await database.start(list('c'));
+    await database.start(list('b c'));
+    await expect(database.start(planMigrations([create('b'), drop, create('c')], {}))).rejects.toMatchObject(REFUSED);
+    await database.start(planMigrations([create('b'), create('c'), drop], {}));
+    expect(readLog()).toBe('c b');
+  });
+
+  it('notices the renaming of a migration whose name looks like bookkeeping', async () => {
+    const { database } = open();
+    await database.start(list('a list:create'));
+    await expect(database.start(list('a lists'))).rejects.toMatchObject(REFUSED);
+  });
+
+  it('refuses a name that another call has given to another function', async () => {
+    const other = planMigrations({ name: 'a', run: async () => undefined }, {});
+    await expect(open().database.start(other, list('a'))).rejects.toThrow('Rename the newer one');
+    await open().database.start(list('a'), list('a'));
+  });
+});
+
+it('nothing runs before late SQL that drops a table', async () => {
+  const { database, readLog } = open();
+  await database.start(planMigrations([toSql('c')], {}));
+  const merged = planMigrations([toSql('a'), toSql('b', 'drop table log'), toSql('c')], {});
+  await expect(database.start(merged)).rejects.toMatchObject(REFUSED);
+  expect(readLog()).toBe('c');
+});
+
+it('an edited string is refused until the old one is declared deleted', async () => {
+  const { database, readLog } = open();
+  await database.start(planMigrations(log('a'), {}));
+  await expect(database.start(planMigrations(log('b'), {}))).rejects.toMatchObject(REFUSED);
+  await database.start(planMigrations(log('b'), { replaced: { [`sha256:${hashSql(log('a'))}`]: null } }));
+  expect(readLog()).toBe('a b');
+});
+
+it('a function that has failed may be corrected without a restart', async () => {
+  const migrate = open().database.restart();
+  await expect(migrate(planMigrations({ name: 'a', run: () => Promise.reject(new Error('bug')) }, {}))).rejects.toThrow(
+    'bug',
+  );
+  await migrate(planMigrations(toFunction('a'), {}));
+});
+
+it.each([{ a: null }, { old: 'unknown' }])('the option replaced: %j is invalid for the list [a]', (replaced) => {
+  expect(() => planMigrations([toSql('a')], { replaced })).toThrow(expect.objectContaining({ code: 'InvalidOptions' }));
+});
+
+it.each([
+  'pragma user_version = 1',
+  "create table knex_migrations (name); insert into knex_migrations values ('x.js')",
+])('an array needs a baseline after %s, but a string does not', async (sql) => {
+  const { database } = open(sql);
+  await expect(database.start(planMigrations([toSql('a')], {}))).rejects.toThrow('baseline: ""');
+  await database.start(planMigrations([toSql('a')], { baseline: '' }));
+  await open(sql).database.start(planMigrations(log('a'), {}));
+});
+
+it("an array runs beside an ORM's table that a later call takes over", async () => {
+  const { database, readLog } = open(
+    "create table kysely_migration (name); insert into kysely_migration values ('1_a')",
+  );
+  await database.start(planMigrations(toSql('outbox'), {}));
+  expect(readLog()).toBe('outbox');
+});
