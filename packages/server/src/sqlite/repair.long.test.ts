@@ -6,7 +6,6 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { numbersCte, queryColumn, SqliteCluster, startSingleMember } from './cluster.test-support.ts';
 import { type ReplicatedSqlite, replicatedSqlite } from './index.ts';
-import { SqliteMachine } from './machine/machine.ts';
 
 const SCHEMA = `create table accounts (note text); insert into accounts values ('balance=1000'); create table others (n); ${numbersCte(5)} insert into others select i from n`;
 const SELECT_NOTES = 'select note from accounts';
@@ -75,10 +74,12 @@ it.each([
 it('an error in the migrations table fails the call, but does not stop the member', async () => {
   const db = await startSingleMember();
   await db.migrate(SCHEMA);
-  const findMigrationSpy = vi
-    .spyOn(SqliteMachine.prototype, 'findMigration')
-    .mockThrowOnce(new Error('database disk image is malformed'));
-  onTestFinished(() => findMigrationSpy.mockRestore());
+  const { prepare } = DatabaseSync.prototype;
+  const spy = vi.spyOn(DatabaseSync.prototype, 'prepare').mockImplementation(function (this: DatabaseSync, ...args) {
+    if (args[0].includes('from polder_migrations')) throw new Error('database disk image is malformed');
+    return prepare.apply(this, args);
+  });
+  onTestFinished(() => spy.mockRestore());
   await expect(db.migrate(SCHEMA)).rejects.toThrow(/malformed/);
   expect(await queryColumn(db, SELECT_NOTES)).toEqual(['balance=1000']);
 });

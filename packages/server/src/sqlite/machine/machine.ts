@@ -29,7 +29,7 @@ import { corruptDatabaseError, Replica } from '../pages/replica.ts';
 import { runSelfTest } from '../pages/self-test.ts';
 import { Shadow } from '../pages/shadow.ts';
 import { getSqliteCode, isCorruption, SQLITE } from '../sql/database.ts';
-import { findMigrationDigest, readSequence } from '../sql/internal-tables.ts';
+import { readSequence } from '../sql/internal-tables.ts';
 import { Reader } from '../sql/reader.ts';
 import { type AppliedBatch, BatchApplier } from './batches.ts';
 import { commandType, PAGES_VERSION } from './commands.ts';
@@ -117,12 +117,6 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   /** The path of the file that currently holds the data. */
   get path(): string {
     return this.unconvertedDatabase?.path ?? this.replica.path;
-  }
-
-  /** Returns the digest with which a migration was recorded, or null if it has not run. */
-  findMigration(name: string): string | null {
-    const legacy = this.unconvertedDatabase;
-    return legacy === null ? findMigrationDigest(this.reader.database, name) : legacy.findMigration(name);
   }
 
   get mayApply(): boolean {

@@ -404,7 +404,6 @@ describe('migrate', () => {
     const refusal = { code: 'MigrationRefused' };
     for (const name of ['4_cents', '3_to_cents', '004'])
       await expect(migrate(orm, { provider: createProvider(name) })).rejects.toMatchObject(refusal);
-    await expect(orm.$client.migrate([{ name: '4_cents', run: async () => {} }])).rejects.toMatchObject(refusal);
     await migrate(orm, { provider: createProvider('3_cents', '4_tags') });
     await migrate(orm, { provider: createProvider('4_tags') });
     await expect(migrate(orm, { provider: createProvider('4_tags', '5_notes') })).rejects.toMatchObject(refusal);

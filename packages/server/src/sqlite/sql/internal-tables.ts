@@ -90,13 +90,6 @@ export function digestToName(digest: string): string {
   return `sha256:${digest}`;
 }
 
-/** Returns the recorded digest, or null if the migration has not run. */
-export function findMigrationDigest(database: DatabaseSync, name: string): string | null {
-  if (!hasTable(database, 'polder_migrations')) return null;
-  const row = database.prepare('select digest from polder_migrations where name = ?').get(name);
-  return row === undefined ? null : String(row['digest']);
-}
-
 export function recordMigration(
   database: DatabaseSync,
   { name, digest }: MigrationRecord,

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { waitFor } from '@polder/test-support/waiting';
 import { LocalNetwork } from '../../../index.ts';
-import { type ReplicatedSqlite, replicatedSqlite, restoreSqlite, type Sql } from '../../index.ts';
+import { type Migration, type ReplicatedSqlite, replicatedSqlite, restoreSqlite, type Sql } from '../../index.ts';
 import { reportsDamage } from '../member-log.ts';
 import { JOURNAL_TABLE } from './contents.test-support.ts';
 import type { Call, Fault } from './scenario.test-support.ts';
@@ -87,6 +87,8 @@ export class Cluster {
   readonly whenCrashed: Promise<never>;
   /** The current round of the journal. */
   round = 0;
+  /** The applied migrations, which every call of `migrate` must list. */
+  readonly migrations: Migration[] = [];
   readonly #onCrash: (error: Error) => void;
   readonly #runningMembers = new Map<string, Member>();
   #directory = temporaryDirectory();
@@ -105,7 +107,8 @@ export class Cluster {
     await this.heal();
     const columns = 'round integer primary key, calls text not null, closed text';
     const create = `create table ${JOURNAL_TABLE} (${columns}); insert into ${JOURNAL_TABLE} values (0, '[]', '[]')`;
-    await this.pickMember(0).db.migrate(create, CALL_OPTIONS);
+    this.migrations.push({ name: 'journal', sql: create });
+    await this.pickMember(0).db.migrate(this.migrations, CALL_OPTIONS);
     await this.#writeThroughEachMember();
   }
 

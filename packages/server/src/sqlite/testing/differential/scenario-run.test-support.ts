@@ -55,8 +55,10 @@ export class ScenarioRun {
     if (failure !== null) throw new Error(`The generated schema is invalid: ${failure.message}`);
     const member = this.#cluster.pickMember(this.#seed);
     const statements = [...(await member.db.read(buildCleanupStatements, CALL_OPTIONS)), ...definitions];
-    if (definedBy === 'migration')
-      return member.db.migrate({ name: `seed-${this.#seed}`, sql: toSql(statements) }, CALL_OPTIONS);
+    if (definedBy === 'migration') {
+      this.#cluster.migrations.push({ name: `seed-${this.#seed}`, sql: toSql(statements) });
+      return member.db.migrate(this.#cluster.migrations, CALL_OPTIONS);
+    }
     const statement = {
       text: toSql(statements),
       kind: 'other',
@@ -174,12 +176,14 @@ export class ScenarioRun {
 
   async #migrate(step: MigrationStep): Promise<void> {
     const migration = toMigration(step, `seed-${this.#seed}-step-${this.trace.length}`);
+    const list = [...this.#cluster.migrations, migration];
     const outcomes = await this.#withFault(step.fault, (victim) => {
       this.trace.push(`-- migration (${step.form}) at ${step.members.length} members\n${toSql(step.statements)}`);
       const members = step.members.map((index) => this.#cluster.pickMember(index, victim));
-      return Promise.all(members.map(({ db }) => captureOutcome(db.migrate(migration, CALL_OPTIONS))));
+      return Promise.all(members.map(({ db }) => captureOutcome(db.migrate(list, CALL_OPTIONS))));
     });
     const failure = this.#oracle.migrate(step.statements);
+    if (failure === null) this.#cluster.migrations.push(migration);
     this.#coverage.addMigration(failure);
     this.#coverage.features.add(step.form === 'sql' ? 'migration' : 'functionMigration');
     for (const outcome of outcomes) {
