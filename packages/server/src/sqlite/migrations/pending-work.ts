@@ -36,7 +36,8 @@ export function findPendingWork(
 ): PendingWork {
   const { migrations, replaced, hasBaseline } = plan;
   const listed = new Set(listNames(plan));
-  const onlyInOrm = new Set(plan.readOrmTable?.(database, history).filter((name) => !history.has(name)));
+  const inOrm = new Set(plan.readOrmTable?.(database, history));
+  const onlyInOrm = inOrm.difference(history);
   const unlistedInOrm = [...onlyInOrm].filter((name) => !listed.has(name) && !isRetired(history, name));
   const recordedNames = migrations
     .flatMap(({ aliases, formerNames }) => [...aliases, ...formerNames])
@@ -49,7 +50,7 @@ export function findPendingWork(
   const isMissing = ({ name, digest }: MigrationRecord): boolean => {
     if (listed.has(name) || isRetired(history, name) || isBookkeeping({ name, digest })) return false;
     const listId = findListId(history, name);
-    if (listId !== undefined && listIds.has(listId)) return true;
+    if (inOrm.has(name) || (listId !== undefined && listIds.has(listId))) return true;
     if (passedNames.has(name)) return false;
     // A later call may pass another list, unless this list or one of its migrations could be that one in disguise.
     return listId === undefined || isNewList || (digest !== '' && added.some((each) => each.digest === digest));
