@@ -1,7 +1,6 @@
 /** An applied migration never runs again, so an edit of its SQL would reach only new databases. */
-import { OperationError } from '../../base/errors.ts';
 import { hashSql } from '../sql/internal-tables.ts';
-import type { PlannedMigration } from './migration.ts';
+import { type PlannedMigration, refusedError } from './migration.ts';
 
 const ACCEPT_PREFIX = '-- polder:accept-edit ';
 const ACCEPT_COMMENT = new RegExp(`${ACCEPT_PREFIX}\\w+`, 'g');
@@ -13,7 +12,7 @@ export function assertUnedited(migration: PlannedMigration, recordedDigest: stri
   if (source?.name !== name || isUnread || ['', digest, ...formerDigests].includes(recordedDigest)) return;
   const comment = sql === undefined ? null : toAcceptComment(sql);
   if (comment !== null && sql?.includes(comment)) return;
-  const problem = `The migration ${JSON.stringify(name)} was edited after it ran. Nothing was changed`;
+  const problem = `The migration ${JSON.stringify(name)} was edited after it ran`;
   const remedies = [
     'Restore its SQL, and put the change into a new migration',
     'If another list or folder has a migration of this name, rename this one',
@@ -21,7 +20,7 @@ export function assertUnedited(migration: PlannedMigration, recordedDigest: stri
       ? []
       : [`To accept the edit without running it, add this line to its SQL, above any down section: ${comment}`]),
   ];
-  throw new OperationError('MigrationRefused', 'notApplied', [problem, ...remedies].join('. '));
+  throw refusedError(problem, remedies.join('. '));
 }
 
 /** The checksum covers the new SQL, so one comment serves every database, and does not accept a further edit. */

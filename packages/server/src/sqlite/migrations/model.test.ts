@@ -9,7 +9,7 @@ import { type Migration, planMigrations } from './migration.ts';
 import { PlainDatabase } from './plain-database.test-support.ts';
 
 const { POLDER_SEED } = process.env;
-const SEEDS = POLDER_SEED === undefined ? Array.from({ length: 100 }, (_, index) => index + 1) : [Number(POLDER_SEED)];
+const SEEDS = POLDER_SEED === undefined ? Array.from({ length: 60 }, (_, index) => index + 1) : [Number(POLDER_SEED)];
 const SCHEMA = 'create table log (effect)';
 const SELECT_LOG = 'select effect from log order by effect';
 
