@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { restoreSqlite } from '@polder/server/sqlite';
+import { type ReplicatedSqlite, restoreSqlite } from '@polder/server/sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { casesOf, readExpected, unpackPart } from '@polder/test-support/release-archives';
 import { expect, test } from 'vitest';
@@ -70,7 +70,9 @@ test.concurrent.each(casesOf('sqlite-list'))(
     await migrateFunctions(members[0], [...names, 'new']);
     const squash = { name: 'squash', sql: "insert into runs values ('squash')" };
     const replaced = Object.fromEntries(['runs', ...names, 'new'].map((name) => [name, squash.name]));
-    await members[0].migrate([squash], { ...PATIENT, replaced });
-    expect(await readRows(members[0], 'select * from runs')).toEqual([...names, 'new'].map((name) => `["${name}"]`));
+    // The next release runs in another member, because one member may not both list and replace a name.
+    const other = members[1] as ReplicatedSqlite;
+    await other.migrate([squash], { ...PATIENT, replaced });
+    expect(await readRows(other, 'select * from runs')).toEqual([...names, 'new'].map((name) => `["${name}"]`));
   },
 );

@@ -96,6 +96,14 @@ describe.each([
     await expect(database.start(list('a lists'))).rejects.toMatchObject(REFUSED);
   });
 
+  it('refuses a name that one call lists and another replaces, in either order', async () => {
+    const squash = list('s', { replaced: { a: 's', x: 's' } });
+    const message = 'One call lists the migration "x", and another replaces it';
+    await expect(open().database.start(squash, list('x'))).rejects.toThrow(message);
+    await expect(open().database.start(list('x'), squash)).rejects.toThrow(message);
+    await open().database.start(squash, squash);
+  });
+
   it('refuses a name that another call has given to another function', async () => {
     const other = planMigrations({ name: 'a', run: async () => undefined }, {});
     await expect(open().database.start(other, list('a'))).rejects.toThrow('Rename the newer one');
