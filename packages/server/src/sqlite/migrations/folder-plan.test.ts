@@ -62,7 +62,7 @@ it.each([
 it('misses a migration that only Drizzle has recorded, under its timestamp', async () => {
   const { start } = open('a10 b20');
   await start('a10');
-  await expect(start('a10 b30')).rejects.toThrow('replaced: {"20":"b30"}');
+  await expect(start('a10 b30')).rejects.toThrow('replaced: {"20":"NEW NAME"}');
   expect(await start('a10 b30 c40', { replaced: { 20: 'b30' } })).toBe('c');
 });
 

@@ -30,11 +30,28 @@ describe.each([
     const { database, readLog } = open();
     await database.start(list('a b'));
     await database.start(list('a'));
-    await expect(database.start(list('a c'))).rejects.toThrow(/replaced: \{"b":"c"\}.*replaced: \{"b":null\}/);
+    await expect(database.start(list('a c'))).rejects.toThrow(
+      /later call.*must run.*\{"b":null\}.*must NOT run.*\{"b":"NEW NAME"\}/s,
+    );
     await database.start(list('a c', { replaced: { b: 'c' } }));
     await database.start(list('a d', { replaced: { c: null } }));
     await database.start(list('a d e'));
     expect(readLog()).toBe('a b d e');
+  });
+
+  it('is refused with separate options for the missing migrations of each list', async () => {
+    const { database } = open();
+    await database.start(list('a b'), list('x'));
+    await expect(database.start(list('s'), list('x'))).rejects.toThrow(
+      /\["a","b"\] and, of another list, \["x"\].*\{"a":"NEW NAME","b":"NEW NAME"\} or, for another list,/s,
+    );
+    await database.start(list('s', { replaced: { a: 's', b: 's' } }), list('x'));
+  });
+
+  it('is told that a squash must also name the parts that the database lacks', async () => {
+    const { database } = open();
+    await database.start(list('a'));
+    await expect(database.start(list('s'))).rejects.toThrow('ALL of its parts, also those that this database lacks');
   });
 
   it('records a squash after all its parts, runs it after none, and refuses it after some', async () => {
@@ -117,6 +134,20 @@ it('nothing runs before late SQL that drops a table', async () => {
   const merged = planMigrations([toSql('a'), toSql('b', 'drop table log'), toSql('c')], {});
   await expect(database.start(merged)).rejects.toMatchObject(REFUSED);
   expect(readLog()).toBe('c');
+});
+
+it('a refusal names a successor, and offers it first, only if no other new migration has the same SQL', async () => {
+  const { database } = open();
+  const start = (...names: string[]) =>
+    database.start(
+      planMigrations(
+        names.map((name) => toSql(name, log('a'))),
+        {},
+      ),
+    );
+  await start('a');
+  await expect(start('b')).rejects.toThrow(/\{"a":"b"\}.*\{"a":null\}/s);
+  await expect(start('b', 'c')).rejects.toThrow('{"a":"NEW NAME"}');
 });
 
 it('an edited string is refused until the old one is declared deleted', async () => {
