@@ -158,6 +158,13 @@ it('an edited string is refused until the old one is declared deleted', async ()
   expect(readLog()).toBe('a b');
 });
 
+it('a migration that is made at run time is refused with the advice to use a transaction', async () => {
+  const { database } = open();
+  const createMonth = (month: string) => planMigrations(`create table if not exists events_${month} (id)`, {});
+  await database.start(createMonth('01'));
+  await expect(database.start(createMonth('02'))).rejects.toThrow('"create table if not exists" in db.transaction');
+});
+
 it('a function that has failed may be corrected without a restart', async () => {
   const migrate = open().database.restart();
   await expect(migrate(planMigrations({ name: 'a', run: () => Promise.reject(new Error('bug')) }, {}))).rejects.toThrow(
