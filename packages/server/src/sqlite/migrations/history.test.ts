@@ -177,6 +177,16 @@ it.each([{ a: null }, { old: 'unknown' }])('the option replaced: %j is invalid f
   expect(() => planMigrations([toSql('a')], { replaced })).toThrow(expect.objectContaining({ code: 'InvalidOptions' }));
 });
 
+it('a chain of renamings is refused with the entry that works', async () => {
+  const { database, readLog } = open();
+  const plan = (name: string, replaced = {}) => planMigrations([toSql(name)], { replaced });
+  await database.start(plan('b1'));
+  await database.start(plan('b2', { b1: 'b2' }));
+  expect(() => plan('b3', { b1: 'b2', b2: 'b3' })).toThrow('map "b1" to "b3"');
+  await database.start(plan('b3', { b1: 'b3', b2: 'b3' }));
+  expect(readLog()).toBe('b1');
+});
+
 it.each([
   'pragma user_version = 1',
   "create table knex_migrations (name); insert into knex_migrations values ('x.js')",
