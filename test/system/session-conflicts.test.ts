@@ -223,3 +223,29 @@ test('a slow request does not replace the cookie of a later login', async () => 
   await site.overlap(count, (s, request) => call(s, 'regenerate').then(() => (request.session.user = 'ann')));
   expect((await site.show()).user).toBe('ann');
 });
+
+test('a request that has saved its user cannot give a role to the user of a later login', async () => {
+  const site = await startSite();
+  const { status } = await site.send(async (s) => {
+    await call(Object.assign(s, { user: 'ann', role: 'viewer' }), 'save');
+    await site.send((other) => void Object.assign(other, { user: 'bob', role: 'viewer' }), { process: 1 });
+    s.role = 'admin';
+    await expect(call(s, 'save')).rejects.toThrow(
+      '"user", which this request has read, or has assigned and already saved',
+    );
+  });
+  expect(status).toBe(409);
+  expect(await site.show()).toMatchObject({ user: 'bob', role: 'viewer' });
+});
+
+test('a reload after a save lets another request assign the saved fields', async () => {
+  const site = await startSite();
+  const { status } = await site.send(async (s, request) => {
+    await call(Object.assign(s, { seen: 1, status: 'running' }), 'save');
+    await call(s, 'reload');
+    await site.send((other) => (other.seen = 2), { process: 1 });
+    request.session.status = 'done';
+  });
+  expect(status).toBe(200);
+  expect(await site.show()).toMatchObject({ seen: 2, status: 'done' });
+});
