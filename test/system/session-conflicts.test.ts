@@ -8,7 +8,7 @@ import { seedCount } from '@polder/test-support/seeds';
 import express from 'express';
 import session from 'express-session';
 import * as fc from 'fast-check';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 
 const MINUTE = 60_000;
 let cluster;
@@ -248,4 +248,21 @@ test('a reload after a save lets another request assign the saved fields', async
   });
   expect(status).toBe(200);
   expect(await site.show()).toMatchObject({ seen: 2, status: 'done' });
+});
+
+test('overlapping requests may set the same cookie deadline again, but not different ones', async () => {
+  const site = await startSite();
+  const deadlineMs = Date.now() + 60 * MINUTE;
+  const assign =
+    (name, expiresAtMs = deadlineMs) =>
+    (s) => {
+      s.cookie.expires = new Date(expiresAtMs);
+      s[name] = true;
+    };
+  await site.send(assign('first'));
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 2_000, shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
+  expect((await site.overlap(assign('slow'), assign('fast'))).status).toBe(200);
+  expect(await site.show()).toMatchObject({ slow: true, fast: true });
+  expect((await site.overlap(assign('late'), assign('extended', deadlineMs + MINUTE))).status).toBe(409);
 });
