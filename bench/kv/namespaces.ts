@@ -122,7 +122,8 @@ function buildCommand(
   if (store === 'polder') {
     const list = ids.map((each) => `m${each}=${each}@${peerHost(each)}:2380/${new URL(clientUrl(each)).host}`).join();
     const flags = ['--name', `m${id}`, '--members', list, '--data', directory, '--log-level', 'fatal'];
-    return [process.execPath, program, 'serve', ...flags];
+    // A variable, because an earlier release rejects an unknown flag.
+    return ['env', 'POLDER_TRUST_NETWORK=1', process.execPath, program, 'serve', ...flags];
   }
   const peerUrl = (each: number): string => `http://${peerHost(each)}:2380`;
   const list = ids.map((each) => `m${each}=${peerUrl(each)}`).join();

@@ -10,6 +10,7 @@ x-member: &member # Without `image`, each service gets its own tag for the same 
 x-environment: &environment
   POLDER_CLUSTER: compose
   POLDER_MEMBERS: m1=1@m1:2380/m1:2379,m2=2@m2:2380/m2:2379,m3=3@m3:2380/m3:2379
+  POLDER_TRUST_NETWORK: "true" # Whoever reaches a member has all rights, so its port is published on loopback only.
   POLDER_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
   POLDER_LISTEN_PEER_URLS: http://0.0.0.0:2380
   POLDER_AUTO_COMPACTION_RETENTION: 1h

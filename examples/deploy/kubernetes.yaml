@@ -1,6 +1,6 @@
-# Three members in a Kubernetes cluster: kubectl apply -f kubernetes.yaml
+# Three members in a Kubernetes cluster. docs/operations/deployment.md has the commands: create the Secret `polder`,
+# apply this file, and enable logins through `kubectl port-forward`. The pods are not ready before that.
 # Load the image that you built onto the nodes, or set `image` to your registry's copy.
-# Turn on TLS and authentication before others can reach the service.
 apiVersion: v1
 kind: Service
 metadata: { name: polder-members, labels: { app: polder } }
@@ -22,7 +22,7 @@ spec:
   ports:
     - { name: clients, port: 2379 }
 ---
-# Only members may reach the peer port, which gives access to everything. This needs a network plugin that enforces it.
+# Only members may reach the peer port, even if the secret leaks. This needs a network plugin that enforces it.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: { name: polder }
@@ -78,6 +78,7 @@ spec:
           resources: { requests: { cpu: 500m, memory: 2Gi }, limits: { memory: 2Gi } }
           env:
             - { name: POLDER_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: POLDER_PEER_SECRET, valueFrom: { secretKeyRef: { name: polder, key: peer-secret } } }
             - { name: POLDER_CLUSTER, value: prod }
             - { name: POLDER_DATA, value: /var/lib/polder/data }
             - name: POLDER_MEMBERS

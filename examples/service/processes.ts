@@ -2,6 +2,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 
+/** Each run has its own, because it stops and starts all members together. */
+const PEER_SECRET = crypto.randomUUID();
+
 export interface Layout {
   readonly directory: string;
   readonly paymentsPort: number;
@@ -24,6 +27,7 @@ export function startInstance({ directory, paymentsPort, ports, peerPorts }: Lay
     PORT: String(ports[index]),
     DATA: join(directory, `m${index + 1}`),
     PEERS: peerPorts.map((port) => `127.0.0.1:${port}`).join(),
+    PEER_SECRET,
     PAYMENTS: `http://127.0.0.1:${paymentsPort}`,
   });
 }

@@ -5,6 +5,7 @@ import { type Audit, findOpenWork, findViolation } from './audit.ts';
 const env = {
   HOST: '0.0.0.0',
   PEERS: 'member-1:7000,member-2:7000,member-3:7000',
+  PEER_SECRET: 'a secret that only the simulator sees',
   PAYMENTS: 'http://payments:8080',
 };
 

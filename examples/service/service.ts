@@ -6,13 +6,13 @@ import { startMember } from '@polder/server';
 
 const SEATS = 100;
 const { MEMBER = '1', HOST = '127.0.0.1', PORT = '8080', DATA = 'data', PEERS = '', PAYMENTS = '' } = process.env;
-const { CLUSTER = 'box-office' } = process.env;
+const { CLUSTER = 'box-office', PEER_SECRET: peerSecret } = process.env;
 const members = PEERS.split(',').map((address, index) => {
   const { hostname, port } = new URL(`tcp://${address}`);
   return { name: `m${index + 1}`, id: index + 1, peerHost: hostname, peerPort: Number(port) };
 });
 
-const member = await startMember({ cluster: CLUSTER, name: `m${MEMBER}`, members, dataDirectory: DATA });
+const member = await startMember({ cluster: CLUSTER, name: `m${MEMBER}`, members, peerSecret, dataDirectory: DATA });
 const store = inProcess(member);
 const purchases = store.queue<null>('purchases');
 const flags = await openFlags();

@@ -41,9 +41,11 @@ async function deployInContainers([first, second, third]: readonly [Shell, Shell
     .find(({ kind }) => kind === 'StatefulSet');
   const { env, startupProbe, readinessProbe } = statefulSet.spec.template.spec.containers[0];
   const variables = env.filter(({ value }: { value?: string }) => value !== undefined);
+  const secretVariable = env.find(({ valueFrom }: { valueFrom?: object }) => 'secretKeyRef' in (valueFrom ?? {}));
   const scriptToStartMember = (index: number): string =>
     `mkdir -p /var/lib/polder
 env ${variables.map(({ name, value }: { name: string; value: string }) => `${name}='${value}'`).join(' ')} POLDER_NAME=polder-${index} \\
+  ${secretVariable.name}=${'5ec2e7'.repeat(8)} \\
   /opt/polder/node_modules/.bin/polder serve > /var/log/polder.log 2>&1 &
 echo $! > /run/polder.pid`;
   const scriptToAwaitProbe = ({ httpGet }: { httpGet: { path: string } }): string =>
@@ -56,10 +58,16 @@ EOF`;
   await runOnAllHosts(
     (_, index) => `${scriptToWriteHosts([])}\n${scriptToStartMember(index)}\n${scriptToAwaitProbe(startupProbe)}`,
   );
-  await runOnAllHosts(
-    () => `${scriptToWriteHosts(['10.0.0.1', '10.0.0.2', '10.0.0.3'])}\n${scriptToAwaitProbe(readinessProbe)}`,
+  await runOnAllHosts(() => scriptToWriteHosts(['10.0.0.1', '10.0.0.2', '10.0.0.3']));
+  await first.run('until curl -fs http://127.0.0.1:2379/health; do sleep 0.2; done');
+  console.log(await first.run(`curl -s http://127.0.0.1:2381${readinessProbe.httpGet.path}`));
+  console.log(await second.run('polder get a --endpoints polder-0.polder-members:2379 --timeout 1s || echo refused'));
+  // `kubectl port-forward` connects from inside the pod.
+  await first.run('export ETCDCTL_API=3; etcdctl user add root:secret && etcdctl auth enable');
+  await runOnAllHosts(() => scriptToAwaitProbe(readinessProbe));
+  await first.run(
+    'export POLDER_USER=root POLDER_PASSWORD=secret; polder put a 1 --endpoints polder-1.polder-members:2379',
   );
-  await first.run('polder put a 1 --endpoints polder-0.polder-members:2379');
   await second.run('kill $(cat /run/polder.pid); wait; ip addr flush dev eth0; ip addr add 10.0.0.12/24 dev eth0');
   await runOnAllHosts(() => scriptToWriteHosts(['10.0.0.1', '10.0.0.12', '10.0.0.3']));
   await second.run(`${scriptToStartMember(1)}\n${scriptToAwaitProbe(readinessProbe)}`);

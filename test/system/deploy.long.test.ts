@@ -27,5 +27,5 @@ test.runIf(canRun)(
 );
 
 test.runIf(canRun)('members in containers find each other despite delayed DNS and an address change', () => {
-  expect(run('containers')).toContain('all steps passed');
+  expect(run('containers')).toMatch(/remote_clients failed[^]*until logins are enabled[^]*refused[^]*all steps passed/);
 });

@@ -15,7 +15,7 @@ const ACKNOWLEDGED_KEYS_FILE = '/root/acknowledged';
 const hosts = (await startHosts(process.argv[2] ?? '', 5)) as [Shell, Shell, Shell, Shell, Shell];
 const [m1, m2, m3, m4, m5] = hosts;
 const initialHosts = [m1, m2, m3];
-const [installStep, certificatesStep, configStep, systemdUnitStep, startStep, readinessStep, userStep, backupStep] =
+const [installStep, certificatesStep, configStep, systemdUnitStep, startStep, userStep, readinessStep, backupStep] =
   readDocSteps('operations/deployment.md', '\n## Three hosts', '\n### 7.').map(({ commands }) => commands) as [
     string,
     string,
@@ -53,8 +53,8 @@ await runOn(initialHosts, `git checkout ${RELEASED_COMMIT}\n${installStep}`);
 await runOn([m1], certificatesStep);
 await runOn(initialHosts, configStep);
 await runOn(initialHosts, `${systemdUnitStep}\n${startStep}`);
-await runOn([m1], readinessStep);
 await runOn([m1], userStep);
+await runOn([m1], readinessStep);
 await runOn(
   [m1],
   `as_root="etcdctl --user root:$(cat /etc/polder/root-password)"
@@ -140,7 +140,7 @@ await runOn(
 );
 await runOn(
   [m1],
-  `${readinessStep}\npolder get jobs/after-the-quota --user root --password-file /etc/polder/new-password`,
+  `${readinessStep.split('\n')[1]}\npolder get jobs/after-the-quota --user root --password-file /etc/polder/new-password`,
 );
 await stopLoadAndVerify();
 console.log('\nthe year is over');

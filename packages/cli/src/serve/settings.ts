@@ -130,6 +130,25 @@ const MEMBER_SETTINGS = {
       meaning: 'Election and request timeouts',
     },
   },
+  peerSecretFile: {
+    flag: '--peer-secret-file <file>',
+    help: 'secret that authenticates and encrypts the links between members; or set POLDER_PEER_SECRET to the secret itself',
+    type: PATH,
+    manual: {
+      sameOnAllMembers: 'the secret in it',
+      meaning:
+        'File with [the secret of the links between members](../operations/security.md#the-peer-secret). `POLDER_PEER_SECRET` takes the secret itself',
+    },
+  },
+  trustNetwork: {
+    flag: '--trust-network',
+    help: 'give all rights to whoever reaches the ports, instead of requiring a peer secret or TLS, and logins',
+    type: BOOLEAN,
+    manual: {
+      default: 'false',
+      meaning: 'Give all rights to [whoever reaches the ports](../operations/security.md#who-gets-in)',
+    },
+  },
   tunnels: {
     flag: '--tunnels <boolean>',
     help: 'reach a peer through other members while its link is broken, and relay for them',

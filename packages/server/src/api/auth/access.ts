@@ -1,6 +1,7 @@
 /** Authenticates clients by token, password or certificate. */
 import { randomBytes } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
+import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import { ANONYMOUS, type Caller } from '@polder/core/kv/internal';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
@@ -26,6 +27,8 @@ export interface Requester {
   readonly path: string;
   /** Remote address of the connection. */
   readonly address: string;
+  /** Whether the connection comes from the member's own machine. */
+  readonly isLocal: boolean;
   /** Common name in the client's certificate, if certificates identify users. */
   readonly certificateName: string | null;
 }
@@ -40,6 +43,11 @@ const LEADERLESS_CATCH_UP_MS = 2_000;
  * Timeout of a password check. Passwords are checked sequentially, so a hundred concurrent logins take several seconds.
  */
 const PASSWORD_TIMEOUT_MS = 30_000;
+const HEALTH_SERVICE = '/grpc.health.v1.Health/';
+/** Clients take etcd's words "not capable" as proof that nothing was executed, and try another member. */
+export const LOCAL_ONLY_MESSAGE =
+  'This member is not capable of serving other machines until logins are enabled (etcdctl auth enable, on its machine), ' +
+  'client certificates are required (--trusted-ca-file), or trustNetwork (--trust-network) is set';
 const TOKEN_BYTES = 24;
 /** Maximum number of ways to split `name:password`. There can be several, because names may contain colons. */
 const MAX_CREDENTIAL_SPLITS = 4;
@@ -88,7 +96,21 @@ export class AccessControl {
     return startupWait === null ? this.#identify(requester) : startupWait.then(() => this.#identify(requester));
   }
 
+  /** Whether other machines are served. Without any credential, whoever reached the port would have all rights. */
+  get servesOtherMachines(): boolean {
+    const { trustNetwork, certificates } = this.#host.options;
+    return (
+      trustNetwork === true || this.#startGuard.hasSeenLogins || certificates.clients?.requiresCertificates === true
+    );
+  }
+
+  /** Whether this member refuses the requester, whoever it is. */
+  refuses({ isLocal, path }: Requester): boolean {
+    return !isLocal && !this.servesOtherMachines && !path.startsWith(HEALTH_SERVICE);
+  }
+
   #identify(requester: Requester): Caller | Promise<Caller> {
+    if (this.refuses(requester)) throw new GrpcError(GrpcCode.unavailable, LOCAL_ONLY_MESSAGE);
     const { headers, certificateName } = requester;
     // As in etcd, HTTP headers may carry gRPC metadata under other names.
     const authHeader = [

@@ -69,6 +69,7 @@ export class StartGuard {
   readonly #startedMs = performance.now();
   readonly #channel: Network;
   #authOffUntilMs = 0;
+  #hasSeenLogins = false;
 
   constructor(host: GuardedHost) {
     this.#host = host;
@@ -101,6 +102,7 @@ export class StartGuard {
   /** Called after each entry that may have changed the users. */
   onUsersChanged(): void {
     const { machine, options } = this.#host;
+    this.#hasSeenLogins ||= this.isCaughtUp && machine.auth.enabled;
     // During log replay, the cached users may be newer than the state machine's. Do not overwrite them.
     if (!this.isCaughtUp && this.#cache.getUsersIfNewerThan(machine.auth) !== null) return;
     try {
@@ -111,6 +113,11 @@ export class StartGuard {
         'cannot store the users; after a restart this member may reject all clients until it reaches its peers',
       );
     }
+  }
+
+  /** Whether logins are enabled, or have been since this member caught up. A replay of the past does not count. */
+  get hasSeenLogins(): boolean {
+    return this.#hasSeenLogins || this.users.auth.enabled;
   }
 
   /** The newest users that this member knows, from its state or from the cache. */

@@ -43,9 +43,11 @@ export class Clients {
    * user.
    */
   authenticate(requester: Requester, serve: (client: Client) => void): void {
-    if (this.#access === null || requester.path === AUTH_STATUS_PATH) return serve(this.anonymous);
+    if (this.#access === null) return serve(this.anonymous);
+    const isRefused = this.#access.refuses(requester);
+    if (requester.path === AUTH_STATUS_PATH && !isRefused) return serve(this.anonymous);
     // A client that is logging in has no identity yet, so its password check is queued by its IP address.
-    if (requester.path === LOGIN_PATH) return serve(this.#createLoginClient(this.#access, requester));
+    if (requester.path === LOGIN_PATH && !isRefused) return serve(this.#createLoginClient(this.#access, requester));
     const caller = identify(this.#access, requester);
     if (!(caller instanceof Promise)) return serve(this.#getClient(caller));
     void caller.then(

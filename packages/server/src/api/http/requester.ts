@@ -2,6 +2,7 @@
 import { timingSafeEqual } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { certificateProof, PROOF_HEADER } from '@polder/client/internal/grpc/certificate-proof';
+import { isLoopback } from '../../base/loopback.ts';
 import type { Certificates } from '../../transport/tls/certificates.ts';
 import { isEncrypted } from '../../transport/tls/node-tls.ts';
 import type { Requester } from '../auth/access.ts';
@@ -27,6 +28,7 @@ export function grpcRequester(
     headers,
     path: String(headers[':path']),
     address: connection.socket.remoteAddress ?? '',
+    isLocal: isLocal(connection.socket),
     certificateName: certificateAuth?.usesCommonNameAsUser === true ? cachedCommonName(connection) : null,
   };
 }
@@ -43,11 +45,17 @@ export function httpRequester(request: HttpRequest, certificateAuth: Certificate
     headers,
     path: findMethod(path) ?? path,
     address: socket.remoteAddress ?? '',
+    isLocal: isLocal(socket),
     certificateName:
       certificateAuth?.usesCommonNameAsUser === true && isValidProof(headers[PROOF_HEADER], socket)
         ? readCommonName(socket)
         : null,
   };
+}
+
+/** A connection to one of the machine's own addresses comes from that address. */
+function isLocal({ remoteAddress, localAddress }: Socket): boolean {
+  return remoteAddress !== undefined && (remoteAddress === localAddress || isLoopback(remoteAddress));
 }
 
 function isValidProof(proof: unknown, socket: Socket): boolean {

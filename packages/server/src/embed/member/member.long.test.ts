@@ -235,6 +235,7 @@ describe('a member whose listen address differs from its advertised one, as behi
           dataDirectory: null,
           name,
           members,
+          trustNetwork: true,
           listenPeerUrls: [`http://0.0.0.0:${listenPorts[2 * index]}`],
           listenClientUrls: [`http://0.0.0.0:${listenPorts[2 * index + 1]}`],
         }),

@@ -11,6 +11,7 @@
 import { type DriverStatus, isUnclaimed, PolderError } from '@polder/core/internal';
 import { type Cancel, type Clock } from '../../base/clock.ts';
 import { asError } from '../../base/errors.ts';
+import { isLoopback } from '../../base/loopback.ts';
 import type { PeriodicChecks } from '../../base/periodic-checks.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import { HANDSHAKE_TIMEOUT_MS } from '../../transport/connection.ts';
@@ -158,8 +159,4 @@ export class MembershipReconciler {
   #runStep<Value>(step: (signal: AbortSignal) => Promise<Value>): Promise<Value> {
     return withDeadline(this.#options.clock, { signal: this.#stopController.signal, timeoutMs: STEP_TIMEOUT_MS }, step);
   }
-}
-
-function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || host.startsWith('127.');
 }

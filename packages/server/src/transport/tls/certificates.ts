@@ -68,6 +68,8 @@ export class Certificates {
   readonly logger: TlsLogger;
   /** Whether a client certificate's common name is used as the user name. */
   readonly usesCommonNameAsUser: boolean;
+  /** Whether the other side must show a certificate from the trusted CA. */
+  readonly requiresCertificates: boolean;
   /** The `ciphers` option for Node's TLS functions. */
   readonly ciphers: { readonly ciphers?: string };
   readonly #files: TlsFiles & Pick<PeerTlsFiles, 'allowedCn'>;
@@ -80,6 +82,7 @@ export class Certificates {
   constructor(files: ClientTlsFiles | PeerTlsFiles, logger: TlsLogger) {
     this.#files = files;
     this.ciphers = files.cipherSuites === undefined ? {} : { ciphers: toOpenSslCiphers(files.cipherSuites) };
+    this.requiresCertificates = files.trustedCaFile !== undefined;
     this.usesCommonNameAsUser = 'clientCertAuth' in files && files.clientCertAuth === true;
     if (this.usesCommonNameAsUser && files.trustedCaFile === undefined) {
       throw invalidCertificateError(

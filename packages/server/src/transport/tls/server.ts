@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import type { Server, TLSSocket } from 'node:tls';
 import { explainTlsFailure } from '@polder/client/internal/grpc/reasons';
-import type { Certificates, Credentials } from './certificates.ts';
+import type { Certificates, Credentials, TlsLogger } from './certificates.ts';
 import { loadNodeTls } from './node-tls.ts';
 
 const MIN_WARNING_INTERVAL_MS = 1_000;
@@ -22,7 +22,6 @@ export interface TlsServerOptions {
  */
 export function createTlsServer(options: TlsServerOptions, onConnection: (socket: TLSSocket) => void): Server {
   const { certificates, protocols = [], handshakeTimeoutMs } = options;
-  const { logger } = certificates;
   let activeCredentials = certificates.current();
   const server = loadNodeTls().createServer({
     ...secureContextOptions(activeCredentials, certificates),
@@ -30,18 +29,36 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
     rejectUnauthorized: true,
     ALPNProtocols: [...protocols],
   });
+  // This must run before the server's own listener, which starts the handshake.
+  server.prependListener('connection', () => {
+    const latestCredentials = certificates.current();
+    if (latestCredentials !== activeCredentials)
+      server.setSecureContext(secureContextOptions(latestCredentials, certificates));
+    activeCredentials = latestCredentials;
+  });
+  const findRejectionCode = (socket: TLSSocket): string | null =>
+    activeCredentials.ca === undefined ? null : certificates.findRejectionCode(socket.getPeerCertificate().raw);
+  superviseHandshakes(server, { logger: certificates.logger, handshakeTimeoutMs, findRejectionCode, onConnection });
+  return server;
+}
+
+interface HandshakeOptions extends Pick<TlsServerOptions, 'handshakeTimeoutMs'> {
+  readonly logger: TlsLogger;
+  /** Returns the code with which to reject a connection after its handshake, or null. Default: none is rejected. */
+  readonly findRejectionCode?: (socket: TLSSocket) => string | null;
+  readonly onConnection: (socket: TLSSocket) => void;
+}
+
+/** Limits the time of each handshake, and logs why one has failed. */
+export function superviseHandshakes(server: Server, options: HandshakeOptions): void {
+  const { logger, handshakeTimeoutMs, findRejectionCode, onConnection } = options;
   /** Handshake timers, keyed by address, because Node does not link a TLS socket to its underlying TCP socket. */
   const handshakeTimers = new Map<string, NodeJS.Timeout>();
   const cancelHandshakeTimer = (address: string): void => {
     clearTimeout(handshakeTimers.get(address));
     handshakeTimers.delete(address);
   };
-  // This must run before the server's own listener, which starts the handshake.
   server.prependListener('connection', (socket) => {
-    const latestCredentials = certificates.current();
-    if (latestCredentials !== activeCredentials)
-      server.setSecureContext(secureContextOptions(latestCredentials, certificates));
-    activeCredentials = latestCredentials;
     const address = connectionKey(socket);
     // Use a separate timer, because Node's own handshake timeout restarts with every byte.
     const timer = setTimeout(() => socket.destroy(), handshakeTimeoutMs);
@@ -64,8 +81,7 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
   server.on('secureConnection', (socket) => {
     cancelHandshakeTimer(connectionKey(socket));
     socket.on('error', () => socket.destroy());
-    const rejectionCode =
-      activeCredentials.ca === undefined ? null : certificates.findRejectionCode(socket.getPeerCertificate().raw);
+    const rejectionCode = findRejectionCode?.(socket) ?? null;
     if (rejectionCode === null) return onConnection(socket);
     logRejection({ code: rejectionCode, message: rejectionCode }, socket.remoteAddress);
     socket.destroy();
@@ -76,7 +92,6 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
       remoteAddress,
     );
   });
-  return server;
 }
 
 function secureContextOptions(credentials: Credentials, { ciphers }: Certificates) {

@@ -1,0 +1,31 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { afterEach, expect, test, vi } from 'vitest';
+import { resolveOptions } from './options.ts';
+
+const SECRET = '00112233445566778899aabbccddeeff';
+const keyOf = (options: object) => resolveOptions(options).peerKey;
+
+afterEach(() => void vi.unstubAllEnvs());
+
+test('the option, a file as an editor saves it, and both variables give the same key', () => {
+  const key = keyOf({ peerSecret: SECRET });
+  const file = join(temporaryDirectory(), 'secret');
+  writeFileSync(file, `\ufeff${SECRET}\r\n`);
+  expect([keyOf({}), keyOf({ peerSecret: { file } })]).toEqual([null, key]);
+  vi.stubEnv('POLDER_PEER_SECRET', SECRET);
+  expect(keyOf({ peerSecret: undefined })).toEqual(key);
+  expect(keyOf({ peerSecret: `${SECRET}0` })).not.toEqual(key);
+  vi.stubEnv('POLDER_PEER_SECRET', '').stubEnv('POLDER_PEER_SECRET_FILE', file);
+  expect(keyOf({})).toEqual(key);
+});
+
+test.each([
+  ['a short secret', 'hunter2', 'at least 32'],
+  ['a secret in an array', ['hunter2'], 'must be a string'],
+  ['a missing file', { file: 'no-such-file' }, 'no-such-file'],
+])('%s is refused, and not repeated in the error', (_, peerSecret, problem) => {
+  expect(() => keyOf({ peerSecret })).toThrow(problem);
+  expect(() => keyOf({ peerSecret })).not.toThrow('hunter2');
+});
