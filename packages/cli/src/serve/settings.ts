@@ -204,8 +204,8 @@ const DATA_SETTINGS = {
   },
   autoCompactionRetention: {
     flag: '--auto-compaction-retention <length>',
-    help: 'history to keep, such as 30m (default unit: hours); in revision mode, a revision count',
-    memberDefault: '0, keep all',
+    help: 'history to keep, such as 30m (default unit: hours); in revision mode, a revision count; 0 keeps everything',
+    memberDefault: 'compact only when the quota is nearly full',
     type: UNVALIDATED,
     manual: { sameOnAllMembers: 'recommended' },
   },

@@ -76,3 +76,7 @@ function isSignal(value: unknown): boolean {
   const { aborted, addEventListener } = (value ?? {}) as Partial<AbortSignal>;
   return typeof aborted === 'boolean' && typeof addEventListener === 'function';
 }
+
+/** An empty path, as from an unset variable, would mean the working directory. */
+export const DIRECTORY: Validator = (value, name) =>
+  value === '' ? `${name} must be the path of a directory, but is empty` : WELL_FORMED_STRING(value, name);

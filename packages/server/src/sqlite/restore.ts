@@ -5,7 +5,7 @@ import { mkdir, open, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { CRASH_TOLERANT_PROTOCOLS, PolderError, type ProtocolName, SessionTable } from '@polder/core/internal';
-import { checkArgument, fields, oneOf, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
+import { checkArgument, DIRECTORY, fields, oneOf, WAIT_OPTIONS, WELL_FORMED_STRING } from '../base/arguments.ts';
 import { withTimeoutMs } from '../base/duration.ts';
 import { createDataDirectory, encodeInitialRecord } from '../embed/state-machine/backup.ts';
 import type { CallOptions } from '../host/calls.ts';
@@ -48,7 +48,7 @@ const OPTIONS_VALIDATOR = fields<RestoreSqliteOptions>(
   {
     ...WAIT_OPTIONS,
     file: WELL_FORMED_STRING,
-    dataDirectory: WELL_FORMED_STRING,
+    dataDirectory: DIRECTORY,
     name: WELL_FORMED_STRING,
     cluster: WELL_FORMED_STRING,
     consensus: oneOf(...CRASH_TOLERANT_PROTOCOLS),

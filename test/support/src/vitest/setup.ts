@@ -32,3 +32,9 @@ if (!file.filepath.endsWith('.long.test.ts')) {
   afterAll(() => void process.off('warning', collect));
   afterEach(() => expect(warnings.splice(0), 'warnings that the test has not asserted').toEqual([]));
 }
+
+// A member without a log option writes its warnings to stderr, and many tests provoke some. A reused worker runs this again.
+if (!Object.hasOwn(process.stderr, 'write')) {
+  const write = process.stderr.write.bind(process.stderr) as (...args: unknown[]) => boolean;
+  process.stderr.write = (...args: unknown[]) => String(args[0]).startsWith('{"level":') || write(...args);
+}

@@ -2,16 +2,19 @@
 import { PolderError } from '@polder/core/internal';
 import { parseDuration } from '@polder/resilience/duration/internal';
 import type { Host } from '../../host/host.ts';
+import { unwrapResponse } from '../../store/kv-errors.ts';
 import type { Store } from '../../store/store.ts';
 import { readProgress, writeProgress } from './compaction-progress.ts';
 import { HISTORY_CHECK_INTERVAL_MS, HistoryWarning } from './history-warning.ts';
+import { QuotaCompactor } from './quota-compactor.ts';
 
 export interface AutoCompactionOptions {
   /** Whether `autoCompactionRetention` is a duration or a number of revisions. Default: `periodic`. */
   readonly autoCompactionMode?: 'periodic' | 'revision';
   /**
    * How much history to keep, as in etcd. With `periodic`: a duration such as `30m` or `1h30m`, or whole hours without
-   * a unit. With `revision`: a number of revisions. Default: `0`, which keeps everything.
+   * a unit. With `revision`: a number of revisions. `0` keeps everything. Default: the leader compacts the older
+   * half of the history whenever the store is above 70 % of its quota, and history takes a tenth of the quota.
    */
   readonly autoCompactionRetention?: string | number;
 }
@@ -38,9 +41,12 @@ export interface Schedule {
   onCompacted(nowMs: number, revision: number): void;
 }
 
-export type CompactionHost = Pick<Host<never, never, never, never>, 'options' | 'checks' | 'onClose'>;
+export type CompactionHost = Pick<
+  Host<never, never, never, never>,
+  'options' | 'checks' | 'onClose' | 'internalEvents'
+>;
 
-/** Returns null if automatic compaction is off. Throws `InvalidOptions`. */
+/** Returns null if there is no retention to follow. Throws `InvalidOptions`. */
 export function createSchedule(options: AutoCompactionOptions, nowMs: number, revision: number): Schedule | null {
   const { autoCompactionMode: mode = 'periodic', autoCompactionRetention: retention = 0 } = options;
   const text = String(retention);
@@ -130,10 +136,11 @@ export function checkAutoCompaction(options: AutoCompactionOptions): void {
 }
 
 /**
- * Starts automatic compaction, and a monitor that warns if the history grows too large. Both run until the member
- * closes. Only the leader compacts.
+ * Starts automatic compaction, which runs until the member closes. Only the leader compacts. With a retention, a monitor
+ * also warns if the history grows too large.
  */
 export function startAutoCompaction(host: CompactionHost, store: Store, options: AutoCompactionOptions): void {
+  if (options.autoCompactionRetention === undefined) return startQuotaCompactor(host, store);
   const schedule = createSchedule(options, host.options.clock.nowMs(), store.status().revision);
   startHistorySizeMonitor(host, store, schedule !== null);
   if (schedule !== null) runSchedule(host, store, schedule);
@@ -184,6 +191,30 @@ function runSchedule(host: CompactionHost, store: Store, schedule: Schedule): vo
     cancelTimer();
     closeController.abort();
     await pendingSave;
+  });
+}
+
+function startQuotaCompactor(host: CompactionHost, store: Store): void {
+  const { clock, logger } = host.options;
+  const closeController = new AbortController();
+  const compactNow = async (revision: number): Promise<void> => {
+    const signal = AbortSignal.any([closeController.signal, AbortSignal.timeout(COMPACT_TIMEOUT_MS)]);
+    const { result } = await store.propose({ type: 'compact', revision, physical: true }, { signal });
+    if (result.type !== 'error' || result.code !== 'compacted') unwrapResponse(result, 'compact');
+    logger.info({ revision }, 'compacted the older half of the history, because the store is nearly full');
+  };
+  const compactor = new QuotaCompactor({ store, clock, compact: compactNow, signal: closeController.signal });
+  const check = (): void =>
+    void compactor
+      .check()
+      .catch((error: unknown) => logger.debug({ err: error }, 'cannot compact the history; will retry'));
+  // A quick writer can fill a small quota between two periodic checks.
+  host.internalEvents.on('applied', check);
+  const stopChecking = host.checks.every(HISTORY_CHECK_INTERVAL_MS, check);
+  host.onClose(async () => {
+    host.internalEvents.off('applied', check);
+    stopChecking();
+    closeController.abort();
   });
 }
 

@@ -1,6 +1,6 @@
 /** Warns early when history (old versions), rather than current keys, is filling the quota. */
-import { runInSteps } from '../../store/long-reads.ts';
 import type { Store } from '../../store/store.ts';
+import { measureCurrentKeys } from './current-size.ts';
 
 /** Quota usage thresholds, as fractions. The member measures its history once each time usage crosses a threshold. */
 const THRESHOLDS = [0.5, 0.7, 0.9];
@@ -9,12 +9,10 @@ const THRESHOLDS = [0.5, 0.7, 0.9];
  * repeated scans.
  */
 const HYSTERESIS = 0.1;
-const MAX_KEYS_PER_STEP = 1_000;
-const MAX_BYTES_PER_STEP = 256 * 1024;
 export const HISTORY_CHECK_INTERVAL_MS = 1_000;
 
 export interface HistoryWarningOptions {
-  /** Whether auto-compaction is configured. */
+  /** False if the retention is 0, which keeps everything. */
   readonly hasRetention: boolean;
   readonly warn: (fields: object, message: string) => void;
   /** Ends a scan in progress. */
@@ -46,52 +44,19 @@ export class HistoryWarning {
     if (countThresholdsReached(fraction) <= this.#thresholdsHandled) return;
     this.#thresholdsHandled = countThresholdsReached(fraction);
     this.#isScanning = true;
-    const currentBytes = await this.#measureCurrentKeys(sizeBytes / 2).finally(() => {
+    const currentBytes = await measureCurrentKeys(this.#store, sizeBytes / 2, this.#options.signal).finally(() => {
       this.#isScanning = false;
     });
     if (currentBytes >= sizeBytes / 2) return;
     const historyBytes = sizeBytes - currentBytes;
     const retentionAdvice = this.#options.hasRetention
       ? 'shorten --auto-compaction-retention or raise --quota-bytes'
-      : 'set --auto-compaction-retention, for example to 1h';
+      : 'omit --auto-compaction-retention, or set it to a period such as 1h';
     this.#options.warn(
       { sizeBytes, historyBytes, quotaBytes },
       `the data takes ${formatPercent(fraction)} of the quota, and ${formatPercent(historyBytes / sizeBytes)} of it is history; ` +
         `writes fail once the quota is full: run "polder compact ${revision}" now, and ${retentionAdvice}`,
     );
-  }
-
-  /**
-   * Sums the sizes of current keys and values, stopping early at `maxBytes`. The store itself tracks only the total of
-   * all versions.
-   */
-  async #measureCurrentKeys(maxBytes: number): Promise<number> {
-    const { current, past } = this.#store.versions();
-    let from: Uint8Array | null = new Uint8Array(0);
-    let totalBytes = 0;
-    const scanBatch = (start: Uint8Array): Uint8Array | null => {
-      const endBytes = totalBytes + MAX_BYTES_PER_STEP;
-      let [keyCount, nextKey]: [number, Uint8Array | null] = [0, null];
-      current.scan(start, null, (key, { value }) => {
-        if (keyCount++ >= MAX_KEYS_PER_STEP || totalBytes >= endBytes) nextKey = Uint8Array.from(key);
-        else totalBytes += key.length + (value?.length ?? 0);
-        return nextKey === null;
-      });
-      return nextKey;
-    };
-    try {
-      return await runInSteps(
-        () => {
-          if (from === null || totalBytes >= maxBytes) return totalBytes;
-          from = scanBatch(from);
-          return null;
-        },
-        { signal: this.#options.signal },
-      );
-    } finally {
-      current.close();
-      past.close();
-    }
   }
 }
 

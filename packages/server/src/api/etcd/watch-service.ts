@@ -55,6 +55,11 @@ export class WatchService {
     };
   }
 
+  /** Tells clients how far their watches are, so that one which has missed nothing never resumes in compacted history. */
+  onCompacted(): void {
+    for (const stream of this.#streams) stream.onCompacted();
+  }
+
   #sendProgress(): void {
     for (const stream of this.#streams) stream.sendProgress();
   }

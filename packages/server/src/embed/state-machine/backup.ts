@@ -15,7 +15,7 @@ import {
   type SnapshotId,
   snapshotFile,
 } from '@polder/core/internal';
-import { COUNT, checkArgument, FUNCTION, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
+import { COUNT, checkArgument, DIRECTORY, FUNCTION, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { checksumOfBackup, readBackup } from '../../storage/backup/backup.ts';
 import type { Owner } from '../../storage/disk/identity.ts';
 import { machineKind } from '../../storage/disk/state-kind.ts';
@@ -68,7 +68,7 @@ export interface RestoreReplicatedOptions {
 const OPTIONS_VALIDATOR = fields<RestoreReplicatedOptions>(
   {
     file: WELL_FORMED_STRING,
-    dataDirectory: WELL_FORMED_STRING,
+    dataDirectory: DIRECTORY,
     name: WELL_FORMED_STRING,
     cluster: WELL_FORMED_STRING,
     consensus: oneOf(...Object.keys(PROTOCOLS)),

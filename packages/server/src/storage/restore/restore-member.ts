@@ -9,7 +9,7 @@ import {
   SnapshotDecoder,
 } from '@polder/core/internal';
 import { DurableKvStateMachine, KvSnapshotRestorer, KvStateMachine } from '@polder/core/kv/internal';
-import { COUNT, checkArgument, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
+import { COUNT, checkArgument, DIRECTORY, fields, oneOf, WELL_FORMED_STRING } from '../../base/arguments.ts';
 import { checksumOfBackup, readBackup } from '../backup/backup.ts';
 import { readRegisterRecords, readRegistersSummary } from '../backup/registers-section.ts';
 import type { FileDisk } from '../disk/file-disk.ts';
@@ -50,7 +50,7 @@ export interface RestoreOptions {
 const OPTIONS_VALIDATOR = fields<RestoreOptions>(
   {
     file: WELL_FORMED_STRING,
-    dataDirectory: WELL_FORMED_STRING,
+    dataDirectory: DIRECTORY,
     cluster: WELL_FORMED_STRING,
     member: WELL_FORMED_STRING,
     consensus: oneOf(...Object.keys(PROTOCOLS)),

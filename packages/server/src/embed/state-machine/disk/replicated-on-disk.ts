@@ -1,7 +1,7 @@
 /** Starts a member that replicates a user-defined, disk-backed state machine. */
 
 import { PolderError, protocolOf } from '@polder/core/internal';
-import { WELL_FORMED_STRING } from '../../../base/arguments.ts';
+import { DIRECTORY } from '../../../base/arguments.ts';
 import { Host } from '../../../host/host.ts';
 import type { StorageLocation } from '../../../host/hosted.ts';
 import { type EmbeddedOptions, type MemberEnvironment, type Placement, resolveOptions } from '../../../host/options.ts';
@@ -53,7 +53,7 @@ export async function startOnDiskHost<Command, Result, View>(
 ): Promise<HostedOnDisk<Command, Result, View>> {
   const resolved = resolveOptions(
     options,
-    { ...OPTIONS, ...UNSUPPORTED_OPTIONS, dataDirectory: WELL_FORMED_STRING },
+    { ...OPTIONS, ...UNSUPPORTED_OPTIONS, dataDirectory: DIRECTORY },
     'stateMachine',
     'dataDirectory',
   );
