@@ -304,3 +304,9 @@ test("deep equality matches clock equality, and fromJson rejects a copy of a clo
     expect.objectContaining({ code: 'MalformedClock' }),
   );
 });
+
+test('< and > throw instead of comparing texts, but a clock still goes into a string', () => {
+  const [nine, ten] = [9, 10].map((a) => VectorClock.fromJson({ a })) as unknown as [number, number];
+  expect(() => nine < ten).toThrow('a.compare(b)');
+  expect(`${nine} and ` + ten).toBe('{"a":9} and {"a":10}');
+});
