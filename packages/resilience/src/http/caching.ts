@@ -2,7 +2,7 @@
 import { asFields } from '../base/fields.ts';
 import type { Outcome } from '../base/outcome.ts';
 import { getErrorStatus, getHttpStatus } from './client-errors.ts';
-import { getHeader, parseCacheControl, parseHttpDate } from './headers.ts';
+import { getHeader, getLifetimeMs, parseCacheControl, parseSecondsToMs } from './headers.ts';
 import type { RequestIdentity } from './request-identity.ts';
 import { getOriginalBody, isResponse, isUnreadResponse } from './response.ts';
 import { type CreateResponse, describeResponse, SharedResponse } from './shared-response.ts';
@@ -107,18 +107,7 @@ export function decideCacheAction(
 function getUsableForMs(headers: unknown, directives: ReadonlyMap<string, string>): number {
   // With an argument, `no-cache` concerns only the header fields that it names.
   if (directives.has('no-store') || directives.get('no-cache') === '') return 0;
-  const lifetimeMs = directives.has('max-age') ? parseSecondsToMs(directives.get('max-age')) : measureExpires(headers);
-  const freshForMs = lifetimeMs - parseSecondsToMs(getHeader(headers, 'age'));
+  const freshForMs = getLifetimeMs(headers, directives) - parseSecondsToMs(getHeader(headers, 'age'));
   if (directives.has('must-revalidate')) return freshForMs;
   return directives.has('stale-if-error') ? freshForMs + parseSecondsToMs(directives.get('stale-if-error')) : Infinity;
-}
-
-/** Returns the time from a response's Date to its Expires, so that only the server's clock matters. */
-function measureExpires(headers: unknown): number {
-  const [dateMs, expiresMs] = ['date', 'expires'].map((name) => parseHttpDate(getHeader(headers, name) ?? ''));
-  return dateMs === undefined || expiresMs === undefined ? 0 : expiresMs - dateMs;
-}
-
-function parseSecondsToMs(text = ''): number {
-  return /^\d+$/.test(text) ? Number(text) * 1_000 : 0;
 }

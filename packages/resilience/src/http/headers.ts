@@ -48,3 +48,18 @@ export function parseCacheControl(text = ''): Map<string, string> {
   }
   return directives;
 }
+
+/** Returns the freshness lifetime for a private cache (RFC 9111, 4.2.1), or 0 if the response names none. */
+export function getLifetimeMs(headers: unknown, directives: ReadonlyMap<string, string>): number {
+  return directives.has('max-age') ? parseSecondsToMs(directives.get('max-age')) : measureExpires(headers);
+}
+
+/** Returns the time from a response's Date to its Expires, so that only the server's clock matters. */
+function measureExpires(headers: unknown): number {
+  const [dateMs, expiresMs] = ['date', 'expires'].map((name) => parseHttpDate(getHeader(headers, name) ?? ''));
+  return dateMs === undefined || expiresMs === undefined ? 0 : expiresMs - dateMs;
+}
+
+export function parseSecondsToMs(text = ''): number {
+  return /^\d+$/.test(text) ? Number(text) * 1_000 : 0;
+}

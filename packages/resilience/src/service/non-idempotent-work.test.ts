@@ -41,11 +41,12 @@ const inRetry =
   (work, { runtime }) =>
     retry({ runtime, ...options }).run(work);
 
-describe.each<[string, Run]>([
-  ['the default service', inService],
-  ['a service with a retry policy of its own', inServiceWith({ baseDelay: 1 })],
-  ['a retry of everything with idempotent: false', inRetry({ idempotent: false, on: () => true })],
-])('%s', (_, run) => {
+describe.each<[string, Run, runsAfterProof: number]>([
+  ['the default service', inService, 1],
+  ['a service with a retry policy of its own', inServiceWith({ baseDelay: 1 }), 1],
+  ['a service whose retry policy says idempotent: false', inServiceWith({ idempotent: false }), 4],
+  ['a retry of everything with idempotent: false', inRetry({ idempotent: false, on: () => true }), 4],
+])('%s', (_, run, runsAfterProof) => {
   const cyclic = genericError();
   cyclic.cause = cyclic;
 
@@ -88,8 +89,8 @@ describe.each<[string, Run]>([
       throwing(error('no leader', { code: 'NoLeader', outcome: 'notApplied', cause: resetError() })),
     ],
     ["an inner pipeline's rejection", throwing(rejection())],
-  ])('repeats the work after %s', async (_, work) => {
-    expect(await countRuns(run, work)).toBe(4);
+  ])('repeats the work after %s only if it accepts proofs', async (_, work) => {
+    expect(await countRuns(run, work)).toBe(runsAfterProof);
   });
 });
 
@@ -105,11 +106,11 @@ test.each<[string, Run]>([
 });
 
 test("a program's own delay does not make a 503 a proof", async () => {
-  expect(await countRuns(inServiceWith({ retryAfter: () => 10 }), returning(503))).toBe(1);
+  expect(await countRuns(inServiceWith({ idempotent: false, retryAfter: () => 10 }), returning(503))).toBe(1);
 });
 
 test('a service repeats the work after a 401 that its policy selects', async () => {
-  expect(await countRuns(inServiceWith({ on: ({ ok }) => !ok }), throwing(httpError(401)))).toBe(4);
+  expect(await countRuns(inServiceWith({ idempotent: false, on: ({ ok }) => !ok }), throwing(httpError(401)))).toBe(4);
 });
 
 test('a 401 is no proof if it may come from the target of a redirected POST', async () => {
@@ -117,7 +118,7 @@ test('a 401 is no proof if it may come from the target of a redirected POST', as
     channel('undici:request:headers').publish({ request: { method: 'POST' }, response: { statusCode: 303 } });
     throw httpError(401);
   };
-  expect(await countRuns(inServiceWith({ on: ({ ok }) => !ok }), work)).toBe(1);
+  expect(await countRuns(inServiceWith({ idempotent: false, on: ({ ok }) => !ok }), work)).toBe(1);
 });
 
 test('a service polls, unless the work is declared not idempotent', async () => {

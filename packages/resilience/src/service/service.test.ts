@@ -220,7 +220,7 @@ test.each([
 });
 
 describe('run', () => {
-  test('retries idempotent work, but retries non-idempotent work only if it was certainly not executed', async () => {
+  test('retries only work that is declared idempotent', async () => {
     const countAttempts = async (createError: () => Error, options?: { idempotent: boolean }) => {
       const { clock, users } = setUp([]);
       let count = 0;
@@ -236,7 +236,7 @@ describe('run', () => {
       await countAttempts(resetError, { idempotent: true }),
       await countAttempts(resetError),
       await countAttempts(refusedError),
-    ]).toEqual([4, 1, 4]);
+    ]).toEqual([4, 1, 1]);
   });
 
   const stream = () => ({ pipe: () => {}, on: () => {}, destroy: () => {} });
