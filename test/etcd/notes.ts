@@ -268,7 +268,8 @@ export const FLAGS: readonly Note[] = [
   ['enable-distributed-tracing', 'absent', 'See [tracing](../operations/monitoring.md#tracing)'],
   [
     'config cluster members join data breakable consensus storage quota-bytes max-connections max-watches slow-request-ms ' +
-      'auto-replace replace trust-log tunnels auto-transfer event-log stop-with-stdin signing-key-file public-keys-file',
+      'auto-replace replace trust-log tunnels auto-transfer event-log stop-with-stdin signing-key-file public-keys-file ' +
+      'peer-secret-file trust-network',
     'only Polder',
   ],
 ];

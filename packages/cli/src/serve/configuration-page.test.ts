@@ -91,7 +91,7 @@ Sizes are given in bytes. A setting without a flag can only be given in the file
 
 \`--members\` has the form \`name=id@peerHost:peerPort/clientHost:clientPort,…\`. The file also takes a list of objects with these fields.
 
-Set \`--auto-compaction-retention\`: a store that nobody compacts reaches its quota. Only the current leader's value takes effect.
+Only the current leader's \`--auto-compaction-retention\` takes effect.
 
 ${sections.join('\n\n')}
 
