@@ -1,5 +1,5 @@
 import { styleText } from 'node:util';
-import { escapeSingleLine } from './visible-text.ts';
+import { escapeControls, escapeSingleLine } from './visible-text.ts';
 
 export type Style = 'bold' | 'dim' | 'green' | 'red' | 'yellow';
 
@@ -17,7 +17,9 @@ export function createProcessTerminal(): Terminal {
   const isColorDisabled = (process.env['NO_COLOR'] ?? '') !== '' || process.stderr.isTTY !== true;
   return {
     data: (text) => void process.stdout.write(`${text}\n`),
-    bytes: (bytes) => void process.stdout.write(bytes),
+    // A pipe gets the exact bytes. On a terminal, a value must not move the cursor or set the clipboard.
+    bytes: (bytes) =>
+      void process.stdout.write(process.stdout.isTTY ? escapeControls(Buffer.from(bytes).toString()) : bytes),
     progress: (text) => void process.stderr.write(`${text}\n`),
     style: (style, text) => (isColorDisabled ? text : styleText(style, text, { validateStream: false })),
   };

@@ -19,8 +19,8 @@ function escapeCharacter(character: string): string {
 
 /**
  * Wraps a terminal so that it escapes control characters in all text. A coloured string returned by `style` keeps its
- * colour codes, but only if it is printed by the next call to `progress`. `bytes` carries raw keys and values, and is
- * never escaped.
+ * colour codes, but only if it is printed by the next call to `progress`. `bytes` carries raw keys and values, which
+ * only a terminal on stdout gets escaped.
  */
 export function withEscaping(terminal: Terminal): Terminal {
   const styledFragments: string[] = [];

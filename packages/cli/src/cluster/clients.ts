@@ -2,6 +2,7 @@
 import { ClientError, EtcdClient, type EtcdClientOptions } from '@polder/client/etcd';
 import { PolderMember } from '@polder/client/polder';
 import { CommandError, ExitCode } from '../exit-code.ts';
+import { clusterIdFor } from './cluster-id.ts';
 import { credentialsFor } from './credentials.ts';
 import { type ClusterFlags, locateCluster } from './locate.ts';
 import { currentUser, isAmbiguousUser } from './user.ts';
@@ -55,6 +56,6 @@ async function isLoginRejected(flags: ClusterFlags): Promise<boolean | null> {
   }
 }
 
-function clientCredentials(url: string) {
-  return { tls: credentialsFor(url), user: currentUser() ?? undefined };
+export function clientCredentials(url: string) {
+  return { tls: credentialsFor(url), user: currentUser() ?? undefined, clusterId: clusterIdFor(url) };
 }

@@ -3,7 +3,7 @@ import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { replaceFile } from '../files/replace-file.ts';
-import { readTextFile } from '../files/text-file.ts';
+import { readNamedFile } from '../files/text-file.ts';
 import { shellQuote } from '../shell-command.ts';
 import type { CredentialFiles } from './credentials.ts';
 
@@ -135,9 +135,9 @@ export function writeAtomically(path: string, text: string): void {
 
 function readIfPresent(path: string): string | null {
   try {
-    return readTextFile(path);
+    return readNamedFile(path);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    if (((error as Error).cause as NodeJS.ErrnoException).code === 'ENOENT') return null;
     throw error;
   }
 }

@@ -33,6 +33,6 @@ function readPemFile(flag: string, path: string): string {
   try {
     return readTextFile(path);
   } catch (cause) {
-    throw new CommandError(ExitCode.usage, `Cannot read the file of ${flag}: ${messageOf(cause)}`, { cause });
+    throw new CommandError(ExitCode.usage, `Cannot read ${path}, the file of ${flag}: ${messageOf(cause)}`, { cause });
   }
 }

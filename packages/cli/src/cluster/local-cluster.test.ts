@@ -42,8 +42,8 @@ async function run(...args: string[]): Promise<{ code: number; out: string; prog
   return { code, ...output };
 }
 
-function startSingleMember(): Promise<Member> {
-  return startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort }] });
+function startSingleMember(cluster = 'test'): Promise<Member> {
+  return startMember({ cluster, name: 'm1', members: [{ name: 'm1', id: 1, clientPort }] });
 }
 
 test('commands for a stopped cluster explain how to start it again with its data', async () => {
@@ -94,4 +94,18 @@ test('explains how to enable fault injection, and reports a missing key on stder
   } finally {
     await member.close();
   }
+});
+
+test.each([
+  ['get', 'key'],
+  ['put', 'key', 'mine'],
+  ['del', 'key'],
+])('%s refuses another cluster that has taken the ports of the directory', async (...args) => {
+  await using member = await startSingleMember('other');
+  await member.put('key', 'theirs');
+  const { code, out, progress } = await run(...args, '--data', directory, '--timeout-ms', '1000');
+  expect(code).not.toBe(0);
+  expect(out).toBe('');
+  expect(progress).toMatch(/another cluster|not running/);
+  expect(await member.get('key')).toMatchObject({ version: 1 });
 });

@@ -1,6 +1,7 @@
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand, shellQuote } from '../shell-command.ts';
 import { clientUrl, readClusterFile, readLastClusterDirectory, usesDefaultPorts } from './cluster-file.ts';
+import { expectCluster } from './cluster-id.ts';
 import { type CredentialFiles, setCredentials } from './credentials.ts';
 import { isAlive, type LocalCluster, notRunningMessage } from './local-cluster.ts';
 import { setUser, type UserOptions } from './user.ts';
@@ -32,6 +33,7 @@ export interface LocatedCluster {
  */
 export function locateCluster(options: ClusterFlags, environment: NodeJS.ProcessEnv = process.env): LocatedCluster {
   setUser(options, environment);
+  expectCluster(null);
   const { timeoutMs } = options;
   const endpointFlag = options.endpoint ?? options.endpoints;
   const endpoints = endpointFlag ?? (options.data === undefined ? environment['POLDER_ENDPOINTS'] : undefined);
@@ -62,6 +64,7 @@ export function locateCluster(options: ClusterFlags, environment: NodeJS.Process
     const advice = 'To reach a cluster that was started in another way, use --endpoints.';
     throw new CommandError(ExitCode.noCluster, `${notRunningMessage({ directory, file })}\n${advice}`);
   }
+  expectCluster(file);
   setCredentials({ ...file.tls, ...credentials });
   return {
     local: { directory, file },

@@ -1,9 +1,8 @@
 import { ClientError, type ConnectOptions, connect, type Store } from '@polder/client';
-import { credentialsFor } from './credentials.ts';
+import { clientCredentials } from './clients.ts';
 import { DEFAULT_TIMEOUT_MS, type LocatedCluster } from './locate.ts';
 import { fetchStatus } from './member-http.ts';
 import { hasAnyResponse, probeMembers } from './probe.ts';
-import { currentUser } from './user.ts';
 
 /** Connects to the cluster, using the credentials and certificates that this process was given. */
 export async function connectStore(
@@ -12,8 +11,7 @@ export async function connectStore(
 ): Promise<Store> {
   const urls = cluster.members.map(({ url }) => url);
   const deadlineMs = performance.now() + (cluster.timeoutMs || DEFAULT_TIMEOUT_MS);
-  const attempt = () =>
-    connect(urls, { ...options, tls: credentialsFor(urls[0] ?? ''), user: currentUser() ?? undefined });
+  const attempt = () => connect(urls, { ...options, ...clientCredentials(urls[0] ?? '') });
   try {
     return await attempt();
   } catch (error) {

@@ -59,10 +59,7 @@ test('without TLS or a certificate, the error names the missing flag', async () 
     [['write', 'key', 'value', '--endpoints', httpsUrl()], 'from a CA that is not trusted here'],
     [['status', '--endpoints', httpsUrl()], 'from a CA that is not trusted here'],
     [['get', 'key', '--endpoints', httpsUrl(), '--cert', cert], 'Set both --cert and --key'],
-    [
-      ['get', 'key', '--endpoints', httpsUrl(), '--cacert', join(directory, 'nowhere')],
-      'Cannot read the file of --cacert',
-    ],
+    [['get', 'key', '--endpoints', httpsUrl(), '--cacert', join(directory, 'nowhere')], 'the file of --cacert'],
   ];
   for (const [args, text] of failures) {
     const { code, stderr } = await run(...args);

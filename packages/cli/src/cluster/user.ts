@@ -60,6 +60,6 @@ function readPasswordFile(file: string): string {
   try {
     return readTextFile(file).replace(/\n$/, '');
   } catch (cause) {
-    throw new CommandError(ExitCode.usage, `Cannot read the password file: ${messageOf(cause)}`, { cause });
+    throw new CommandError(ExitCode.usage, `Cannot read the password file ${file}: ${messageOf(cause)}`, { cause });
   }
 }

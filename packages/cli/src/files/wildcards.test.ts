@@ -9,6 +9,7 @@ test.each([
   ['win32', 'part-*.json', ['part-1.json', 'part-2.json']],
   ['win32', 'none-*.json', ['none-*.json']],
   ['win32', 'missing/*', ['missing/*']],
+  ['win32', 'part-[12].json', ['part-[12].json']],
   ['linux', 'part-*.json', ['part-*.json']],
 ] as const)('on %s, %s expands to %j', (platform, pattern, expected) => {
   const directory = temporaryDirectory();

@@ -6,7 +6,7 @@ import { basename, dirname, join } from 'node:path';
  * a match is returned unchanged.
  */
 export function expandWildcards(path: string): string[] {
-  if (process.platform !== 'win32') return [path];
+  if (process.platform !== 'win32' || !basename(path).includes('*')) return [path];
   const directory = dirname(path);
   const names = globSync(basename(path), { cwd: directory });
   return names.length === 0 ? [path] : names.toSorted().map((name) => join(directory, name));

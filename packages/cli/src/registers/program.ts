@@ -10,7 +10,7 @@ import { withMemberNames } from '../cluster/member-names.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
 import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
-import { readTextFile } from '../files/text-file.ts';
+import { readNamedFile } from '../files/text-file.ts';
 import { integerParser } from '../integer-flag.ts';
 import { polderCommand, shellQuote } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
@@ -161,7 +161,7 @@ function writeValue(terminal: Terminal, { value, valueBase64 }: Pick<RegisterRes
 function readContext({ siblings, contextFile }: RegisterOptions): { context?: string } {
   if (siblings !== true) return {};
   return {
-    context: contextFile !== undefined && existsSync(contextFile) ? readTextFile(contextFile).trim() : '',
+    context: contextFile !== undefined && existsSync(contextFile) ? readNamedFile(contextFile).trim() : '',
   };
 }
 
@@ -170,7 +170,7 @@ async function createSender(options: RegisterOptions): Promise<Send> {
   const cluster = await locateTarget(options);
   return async (operation, request) => {
     const session =
-      tokenFile === undefined ? {} : { token: existsSync(tokenFile) ? readTextFile(tokenFile).trim() : '' };
+      tokenFile === undefined ? {} : { token: existsSync(tokenFile) ? readNamedFile(tokenFile).trim() : '' };
     // The reads of a deletion have no copies to settle for.
     const fallback = copies === undefined || 'copies' in request ? { degradeTo } : {};
     const response = await callRegisters(cluster, operation, { ...request, level, ...fallback, ...session }, timeoutMs);

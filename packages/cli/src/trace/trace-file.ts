@@ -4,7 +4,7 @@ import { readEventLogs } from '@polder/core/checkers/internal';
 import type { ClockProblem, EventId, EventLog, ShiVizPatterns, Trace } from '@polder/core/clocks';
 import { PolderError } from '@polder/core/internal';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
-import { readTextFile, STANDARD_INPUT } from '../files/text-file.ts';
+import { readNamedFile, readTextFile, STANDARD_INPUT } from '../files/text-file.ts';
 import { joinLogs } from './joined-logs.ts';
 
 /** The file extension of the members' event logs. */
@@ -46,7 +46,7 @@ function readLogText(path: string): string {
   const names = readdirSync(path).sort();
   for (const suffix of [EVENT_LOG_EXTENSION, GOVECTOR_SUFFIX]) {
     const logs = names.filter((name) => name.endsWith(suffix));
-    if (logs.length > 0) return joinLogs(logs.map((name) => readTextFile(join(path, name))));
+    if (logs.length > 0) return joinLogs(logs.map((name) => readNamedFile(join(path, name))));
   }
   const filePatterns = `*${EVENT_LOG_EXTENSION} or *${GOVECTOR_SUFFIX}`;
   throw new CommandError(

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, relative, resolve, sep } from 'node:path';
 import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
-import { readTextFile } from '../../files/text-file.ts';
+import { readNamedFile } from '../../files/text-file.ts';
 
 const EXTENSIONS = ['', '.js', '.mjs', '.cjs', '.ts', '.mts', '.cts'];
 const OUTPUT_FOLDERS = ['dist', 'build', 'out', 'lib'];
@@ -60,7 +60,7 @@ export class Project {
   }
 
   read(path: string): string {
-    return readTextFile(resolve(this.folder, path));
+    return readNamedFile(resolve(this.folder, path));
   }
 
   /**

@@ -30,6 +30,8 @@ export interface ConnectOptions extends RequestOptions {
   readonly batch?: boolean | undefined;
   /** If false, `connect` also resolves once a member's registers are ready, which need no leader. Default: true. */
   readonly requireLeader?: boolean | undefined;
+  /** The `cluster_id` of etcd's responses. Members of other clusters are not used. Default: that of the first answer. */
+  readonly clusterId?: bigint | undefined;
   /** Called when the client starts (`up`) or stops (`down`) using a member. */
   readonly onConnection?: ((event: ConnectionEvent) => void) | undefined;
 }

@@ -37,6 +37,11 @@ export class OwnCluster {
   #clusterId: bigint | undefined;
   #instanceId: string | undefined;
 
+  /** Without `clusterId`, the first answer decides. */
+  constructor(clusterId?: bigint) {
+    this.checkResponder('', { clusterId });
+  }
+
   get isKnown(): boolean {
     return this.#clusterId !== undefined || this.#instanceId !== undefined;
   }
