@@ -76,7 +76,10 @@ test.each([
   expect(readdirSync(service).toSorted()).toEqual(['package.json', 'server.js']);
 });
 
-test.each(['core', 'resilience', 'client', 'server', 'testing'])('@polder/%s refuses to load on Node 26.14', (name) => {
-  const code = `Object.defineProperty(process.versions, 'node', { value: '26.14.0' }); await import('@polder/${name}')`;
-  expect(errorOf(code)).toMatch(/^UnsupportedNode Polder needs Node 26\.15/);
-});
+test.each(['core/clocks', 'resilience', 'client', 'server', 'testing'])(
+  '@polder/%s refuses to load on Node 26.14',
+  (name) => {
+    const code = `Object.defineProperty(process.versions, 'node', { value: '26.14.0' }); await import('@polder/${name}')`;
+    expect(errorOf(code)).toMatch(/^UnsupportedNode Polder needs Node 26\.15/);
+  },
+);
