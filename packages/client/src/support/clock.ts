@@ -11,6 +11,11 @@ export interface Clock {
    * process alive.
    */
   sleep(ms: number, signal?: AbortSignal, isBackground?: boolean): Promise<void>;
+  /**
+   * Resolves when no promise callback is left to run, and must be called from one. A virtual clock lacks it, because it
+   * advances at that moment.
+   */
+  drainMicrotasks?(): Promise<void>;
   /** Uniform in [0, 1), with 53 random bits. */
   random(): number;
 }
@@ -18,6 +23,7 @@ export interface Clock {
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
+  drainMicrotasks: () => new Promise((resolve) => void (globalThis.process?.nextTick ?? setTimeout)(resolve)),
   random: () => {
     const [high = 0, low = 0] = crypto.getRandomValues(new Uint32Array(2));
     return ((high >>> 5) * 2 ** 26 + (low >>> 6)) / 2 ** 53;
