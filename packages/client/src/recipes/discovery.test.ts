@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { VirtualProcess } from '../testing/virtual-server.ts';
 import { startVirtualStore } from '../testing/virtual-store.ts';
 
@@ -102,4 +102,38 @@ test('a program may give a registration a key of its own, which changes no entry
   await registration.update('changed');
   await clock.sleep(SECOND);
   expect([JSON.stringify(registration), [...seen.services.values()].length]).toEqual(['{"key":"label"}', 1]);
+});
+
+test('a caller that is aborted while it keeps a missing instance listed waits for its watch to end', async () => {
+  const { store, client, connect, clock } = startVirtualStore();
+  const registration = await connect().store.register('api', 'a', '');
+  const watch = client.watch.bind(client);
+  vi.spyOn(client, 'watch').mockImplementation(async function* (...input) {
+    try {
+      yield* watch(...input);
+    } finally {
+      await clock.sleep(1);
+    }
+  });
+  const stop = new AbortController();
+  let isOld: boolean | undefined;
+  const following = (async () => {
+    for await (const services of store.follow({ prefix: 'services/api/' }, { signal: stop.signal }))
+      isOld = services.isOld;
+  })();
+  await clock.sleep(SECOND);
+  client.partition();
+  await clock.sleep(30 * SECOND);
+  await registration.close();
+  client.heal();
+  await clock.sleep(3 * SECOND);
+  expect(isOld).toBe(true);
+  const sleep = client.clock.sleep.bind(client.clock);
+  let sleepCount = 0;
+  vi.spyOn(client.clock, 'sleep').mockImplementation((...input) => {
+    if (++sleepCount === 100) throw new Error('The loop spins.');
+    return sleep(...input);
+  });
+  stop.abort();
+  await following;
 });

@@ -107,7 +107,9 @@ async function* followServices(
   try {
     for (;;) {
       nextState ??= states.next();
-      const recheck = missingSince.size === 0 ? [] : [clock.sleep(RECHECK_MS, stopController.signal, true)];
+      // After an abort the sleep would resolve at once, and starve the watch that has yet to end.
+      const needsRecheck = missingSince.size > 0 && !stopController.signal.aborted;
+      const recheck = needsRecheck ? [clock.sleep(RECHECK_MS, stopController.signal, true)] : [];
       const change = await Promise.race([nextState, ...recheck]);
       if (change !== undefined) {
         if (change.done === true) return;

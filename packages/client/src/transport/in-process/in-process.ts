@@ -156,6 +156,8 @@ export class MemberTransport implements Transport {
             : backoff.nextDelayMs();
         if (!isRetryable || waitMs >= leftMs) throw error;
         await this.#clock.sleep(waitMs, signal);
+        if (signal?.aborted === true)
+          throw new ClientError('Aborted', 'notApplied', 'The call was aborted.', { cause: signal.reason });
       }
     }
   }
