@@ -6,7 +6,7 @@ import { TRY_ONCE_TIMEOUT_MS } from '../support/timing.ts';
 import { checkName } from './shared/arguments.ts';
 import { type RecipeContext } from './shared/context.ts';
 import { DEFAULT_TTL_MS } from './shared/leases.ts';
-import { acquire, acquireTimeoutError } from './shared/waiter.ts';
+import { acquire, acquireTimeoutError, formatHolders } from './shared/waiter.ts';
 
 /** Implements `Store.lock`. */
 export async function lock(
@@ -16,7 +16,7 @@ export async function lock(
 ): Promise<LockHandle> {
   checkName(name, 'A lock');
   checkOptions('lock', options, ['signal', 'timeout', 'ttl', 'holders']);
-  const { ttl = DEFAULT_TTL_MS, timeout, signal, holders } = options;
+  const { ttl = DEFAULT_TTL_MS, timeout, signal, holders = 1 } = options;
   const ttlMs = toTtlMs(ttl, 'lock');
   const timeoutMs = timeout === undefined ? null : toMilliseconds(timeout, 'The option timeout of lock');
   const isTryOnly = timeoutMs === 0;
@@ -25,7 +25,8 @@ export async function lock(
     timeoutMs: isTryOnly ? TRY_ONCE_TIMEOUT_MS : timeoutMs,
     createTimeoutError: () => acquireTimeoutError(name, timeoutMs || TRY_ONCE_TIMEOUT_MS),
   };
+  const value = formatHolders(holders);
   return withDeadline(context, limits, (signal) =>
-    acquire(context, name, { description: `the lock "${name}"`, ttlMs, value: '', signal, isTryOnly, holders }),
+    acquire(context, name, { description: `the lock "${name}"`, ttlMs, value, signal, isTryOnly, holders }),
   );
 }
