@@ -72,6 +72,11 @@ export function hasSlotList(keys: QueueKeys, group: string): Condition {
   return comparison;
 }
 
+/** Whether the keys under `FOLDER/SEGMENT/` may be the dead letters or ids of a stored queue named `NAME/FOLDER`. */
+export function mayBeNestedQueue(segment: string): boolean {
+  return segment === 'failed' || segment === 'ids';
+}
+
 export function releaseNamedSlot(keys: QueueKeys, group: string, name: string): Operation {
   return put(`${new OldKeys(keys).calls}${group}/${name}`, '');
 }

@@ -14,7 +14,7 @@ import { putSlotsInUse, putWakeUp } from '../groups.ts';
 import { extractSortKey } from '../sort-keys.ts';
 import { chunk, compare, isEmpty, isUnchanged, packOperations, when } from '../transactions.ts';
 import { migrateOldJobs } from './old-jobs.ts';
-import { hasSlotList, OldKeys } from './old-keys.ts';
+import { hasSlotList, mayBeNestedQueue, OldKeys } from './old-keys.ts';
 import { readInPages } from './pages.ts';
 
 /** A transaction may contain 128 reads, and each group needs two. */
@@ -89,12 +89,14 @@ async function commit(scope: CallScope, group: string, holders: readonly Entry[]
     holders.length === 0 ? del(slotsKey) : putSlotsInUse(keys, group, holders.length),
     putWakeUp(keys, sortKeys.create(0), { group, released: 0 }),
   ];
+  // The name of a call starts with a digit, unlike the folders of a queue named `NAME/calls/GROUP`.
+  const callRemoval = mayBeNestedQueue(group) ? [] : [del({ from: `${calls}${group}/0`, to: `${calls}${group}/:` })];
   await context.store.txn(
     [
       compare(slotsKey, 'mod', 'less', revision + 1),
       isEmpty({ prefix: `${backlog}${group}/` }),
       ...holders.map((stored) => isUnchanged(stored.key, stored)),
     ],
-    [when([hasSlotList(keys, group)], packOperations(conversion)), del({ prefix: `${calls}${group}/` })],
+    [when([hasSlotList(keys, group)], packOperations(conversion)), ...callRemoval],
   );
 }

@@ -4,7 +4,7 @@ import { type CallScope, createCallScope } from '../call-scope.ts';
 import { startMaintenanceTask, type WorkerScope } from '../maintenance-task.ts';
 import { isEmpty } from '../transactions.ts';
 import { migrateOldJobs } from './old-jobs.ts';
-import { OldKeys } from './old-keys.ts';
+import { mayBeNestedQueue, OldKeys } from './old-keys.ts';
 import { readInPages } from './pages.ts';
 import { convertSlotLists } from './slot-lists.ts';
 
@@ -40,7 +40,7 @@ async function migrateLeftovers(scope: CallScope): Promise<boolean> {
   for await (const page of readInPages(store, calls, { keysOnly: true }))
     for (const { key } of page) groups.add(key.slice(calls.length, key.lastIndexOf('/')));
   // These keys belong to a queue named `NAME/calls`.
-  for (const group of groups) if (group.includes('/') || group === 'failed' || group === 'ids') groups.delete(group);
+  for (const group of groups) if (group.includes('/') || mayBeNestedQueue(group)) groups.delete(group);
   await convertSlotLists(scope, [...groups]);
   return hadJobs || groups.size > 0;
 }
