@@ -95,10 +95,10 @@ export class ModelJob {
   /** Whether another job with the same id may exist. */
   sharesId = false;
   /**
-   * Whether `discard` may have removed the job. The test never both discards a job and adds a duplicate of it:
-   * `discard` frees the id, so the duplicate could be stored as a new job.
+   * Whether `cancel` or `discard` may have removed the job. The test never both removes a job and adds a duplicate of
+   * it: they free the id, so the duplicate could be stored as a new job.
    */
-  mayBeDiscarded = false;
+  mayHaveFreedId = false;
   hasDuplicate = false;
   /** Whether `retry` or `reschedule` may have given the job a new position. */
   mayBeReordered = false;
@@ -141,7 +141,7 @@ export class ModelJob {
     this.maxDueMs = this.minDueMs;
   }
 
-  /** `discard` frees a job's id, so another `add` with that id, or the repetition of an unanswered one, stores it anew. */
+  /** Once a job's id is freed, another `add` with that id, or the repetition of an unanswered one, stores it anew. */
   get mayBeAddedAgain(): boolean {
     return this.hasDuplicate || this.addResolvedAt === null;
   }

@@ -93,6 +93,8 @@ export class Operator {
 
   async #cancel(target: Target): Promise<void> {
     const { job, process, id } = target;
+    if (job.plan.id !== undefined && job.mayBeAddedAgain) return;
+    job.mayHaveFreedId = true;
     const { hasBegunSteps } = job;
     // A job has begun its step a moment before the step's function starts.
     const state = job.usesSteps && job.attempts.length > 0 ? null : target.state;
@@ -106,6 +108,8 @@ export class Operator {
 
   async #cancelRunning(target: Target): Promise<void> {
     const { job, id, process } = target;
+    if (job.plan.id !== undefined && job.mayBeAddedAgain) return;
+    job.mayHaveFreedId = true;
     const { mayBeCancelledWhileRunning } = job;
     job.mayBeCancelledWhileRunning = true;
     await this.#remove(target, 'cancel with running', ['waiting', 'running'], () =>
@@ -137,7 +141,7 @@ export class Operator {
       job.idReservedFor = 'operator';
       if (call === 'retryAll')
         Object.assign(job, { mayBeReordered: true, mayHaveResetAttempts: true, isPending: true });
-      else Object.assign(job, { mayBeDiscarded: true, removed: 'yes' });
+      else Object.assign(job, { mayHaveFreedId: true, removed: 'yes' });
     }
     const count = await observer.queue[call]({ olderThan });
     if (count !== jobs.length)
@@ -146,7 +150,7 @@ export class Operator {
 
   async #discard(target: Target): Promise<void> {
     if (target.job.mayBeAddedAgain) return;
-    target.job.mayBeDiscarded = true;
+    target.job.mayHaveFreedId = true;
     await this.#remove(target, 'discard', ['failed'], () => target.process.queue.discard(target.id));
   }
 

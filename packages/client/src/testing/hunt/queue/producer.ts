@@ -132,7 +132,7 @@ export class Producer {
     const jobsWithId = this.#model.jobs.filter((job) => job.plan.id !== undefined && job.addResolvedAt !== null);
     if (jobsWithId.length === 0) return;
     const original = this.#simulation.random.pick(jobsWithId);
-    if (original.mayBeDiscarded) return;
+    if (original.mayHaveFreedId) return;
     original.hasDuplicate = true;
     const job = this.#model.createJob({ ...this.#createPlan(), id: original.plan.id }, this.#process);
     job.stored = 'no';
