@@ -1,8 +1,8 @@
 /** Compares two stores in key order. */
 import { createHash } from 'node:crypto';
-import { NO_LEASE } from '../store/operations.ts';
 import type { BasicStore, Entry } from '../store/types.ts';
 import { Cursor } from './cursor.ts';
+import { isJobId, isMovable } from './job-ids.ts';
 import type { CallContext } from './retry.ts';
 import { FENCE_KEY } from './target.ts';
 
@@ -13,18 +13,18 @@ export interface KeyChange {
 }
 
 export class Comparison {
-  /** The number of source keys without a lease. */
+  /** The number of source keys that are copied. */
   keyCount = 0;
-  /** The number of source keys with a lease, which are not copied. */
+  /** The number of source keys that are not copied, because of their lease. */
   leasedKeyCount = 0;
   differenceCount = 0;
   readonly #source: Cursor;
   readonly #target: Cursor;
   readonly #digests = { source: createHash('sha256'), target: createHash('sha256') };
 
-  constructor(context: CallContext, source: BasicStore, target: BasicStore) {
-    this.#source = new Cursor(context, source);
-    this.#target = new Cursor(context, target);
+  constructor(context: CallContext, source: BasicStore, target: BasicStore, prefix = '') {
+    this.#source = new Cursor(context, source, prefix);
+    this.#target = new Cursor(context, target, prefix);
   }
 
   /** The revision of the source at the last read. */
@@ -54,9 +54,7 @@ export class Comparison {
       if (order <= 0) source.advance();
       if (order >= 0) target.advance();
       const change = this.#compare(order <= 0 ? sourceEntry : undefined, order >= 0 ? targetEntry : undefined);
-      if (change === null) continue;
-      this.differenceCount++;
-      yield change;
+      if (change !== null) yield change;
     }
   }
 
@@ -66,18 +64,23 @@ export class Comparison {
   }
 
   #compare(rawSource: Entry | undefined, rawTarget: Entry | undefined): KeyChange | null {
-    if (rawSource !== undefined && rawSource.lease !== NO_LEASE) this.leasedKeyCount++;
-    const sourceEntry = rawSource?.lease === NO_LEASE && rawSource.key !== FENCE_KEY ? rawSource : undefined;
+    if (rawSource !== undefined && !isMovable(rawSource)) this.leasedKeyCount++;
+    const sourceEntry = isCopied(rawSource) ? rawSource : undefined;
     // Ignore leased keys in the target too: they belong to programs that have already switched to the target.
-    const targetEntry = rawTarget?.lease === NO_LEASE && rawTarget.key !== FENCE_KEY ? rawTarget : undefined;
+    const targetEntry = isCopied(rawTarget) ? rawTarget : undefined;
+    // Ids expire in a source that no program writes to. That is no difference, or a long comparison would never be the last.
+    if (sourceEntry === undefined && targetEntry !== undefined && isJobId(targetEntry.keyBytes))
+      return { key: targetEntry.keyBytes, value: null };
     if (sourceEntry !== undefined) {
       this.keyCount++;
       this.#updateDigest('source', sourceEntry);
     }
     if (targetEntry !== undefined) this.#updateDigest('target', targetEntry);
-    if (sourceEntry === undefined) return targetEntry === undefined ? null : { key: targetEntry.keyBytes, value: null };
-    if (targetEntry !== undefined && Buffer.compare(sourceEntry.bytes, targetEntry.bytes) === 0) return null;
-    return { key: sourceEntry.keyBytes, value: sourceEntry.bytes };
+    const entry = sourceEntry ?? targetEntry;
+    if (entry === undefined) return null;
+    if (sourceEntry && targetEntry && Buffer.compare(sourceEntry.bytes, targetEntry.bytes) === 0) return null;
+    this.differenceCount++;
+    return { key: entry.keyBytes, value: sourceEntry?.bytes ?? null };
   }
 
   #updateDigest(side: 'source' | 'target', { keyBytes, bytes }: Entry): void {
@@ -87,4 +90,8 @@ export class Comparison {
     lengths.writeUInt32BE(bytes.length, 4);
     this.#digests[side].update(lengths).update(keyBytes).update(bytes);
   }
+}
+
+function isCopied(entry: Entry | undefined): boolean {
+  return entry !== undefined && isMovable(entry) && entry.key !== FENCE_KEY;
 }

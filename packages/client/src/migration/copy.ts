@@ -10,6 +10,7 @@ import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions, checkStore, requireSignal, requireType } from '../support/options.ts';
 import { Comparison } from './comparison.ts';
+import { isJobId, QUEUES_PREFIX } from './job-ids.ts';
 import { PendingChanges } from './pending-changes.ts';
 import { type CallContext, retryTransient } from './retry.ts';
 import { FENCE_KEY, Target } from './target.ts';
@@ -48,7 +49,7 @@ export interface CopyProgress {
 export interface CopyResult {
   /** The number of keys that were copied. */
   readonly keys: number;
-  /** The number of keys that were skipped because they have a lease. Their owners recreate them. */
+  /** The number of keys that were skipped because they have a lease. Their owners recreate them. The ids of jobs are copied. */
   readonly leased: number;
   /** SHA-256 of all copied keys and values, which is the same in both stores. */
   readonly digest: string;
@@ -106,6 +107,7 @@ class CopyJob {
     const { until, replace = false, raiseRevision = true } = this.#options;
     if (raiseRevision) await this.#target.checkRevisionGap(await this.#readSourceRevision());
     await this.#target.claim(this.#source, replace);
+    await this.#copyJobIds();
     for (let comparisons = 0; comparisons < MAX_COMPARISONS;) {
       const revision = await this.#readSourceRevision();
       const comparison = await this.#compare();
@@ -119,6 +121,14 @@ class CopyJob {
     }
     const text = `The source changed during each of ${MAX_COMPARISONS} comparisons.`;
     throw new ClientError('Conflict', 'notApplied', `${text} Stop all programs that write to it, and copy again.`);
+  }
+
+  async #copyJobIds(): Promise<void> {
+    await this.#target.fenceEarlierWrites();
+    const comparison = new Comparison(this.#context, this.#source, this.#target.store, QUEUES_PREFIX);
+    for await (const change of comparison.changes(() => undefined))
+      if (isJobId(change.key)) await this.#writer.add(change);
+    await this.#writer.flush();
   }
 
   /**
@@ -148,8 +158,10 @@ class CopyJob {
     this.#report('following', 0, revision);
     try {
       for (let next = await changes.takeBatch(); next !== null; next = await changes.takeBatch()) {
-        for (const change of next.changes) await this.#writer.add(change);
-        await this.#writer.flush();
+        for (const areIds of [true, false]) {
+          for (const change of next.changes) if (isJobId(change.key) === areIds) await this.#writer.add(change);
+          await this.#writer.flush();
+        }
         await this.#raiseTargetRevision(next.revision);
         this.#report('following', 0, next.revision);
       }

@@ -1,4 +1,4 @@
-import { successorKey } from '../store/operations.ts';
+import { prefixRangeEnd, successorKey } from '../store/operations.ts';
 import type { BasicStore, Entry, RangeResult } from '../store/types.ts';
 import { type CallContext, retryTransient } from './retry.ts';
 
@@ -12,22 +12,25 @@ const FIRST_PAGE_ENTRIES = 10;
  */
 const MAX_PAGE_ENTRIES = 250;
 
-/** Reads all entries of a store in key order. Each page is read at the store's latest revision. */
+/** Reads all entries of a store, or those with a prefix, in key order. Each page is read at the store's latest revision. */
 export class Cursor {
   /** The store's revision at the last read. */
   revision = 0;
   readonly #context: CallContext;
   readonly #store: BasicStore;
+  readonly #end: Uint8Array | undefined;
   #limit = FIRST_PAGE_ENTRIES;
   #page: readonly Entry[] = [];
   #index = 0;
   /** The prefetched next page, or null after the last. */
   #nextPage: Promise<RangeResult> | null;
 
-  constructor(context: CallContext, store: BasicStore) {
+  constructor(context: CallContext, store: BasicStore, prefix = '') {
     this.#context = context;
     this.#store = store;
-    this.#nextPage = this.#read(new Uint8Array(0));
+    const start = new TextEncoder().encode(prefix);
+    this.#end = prefix === '' ? undefined : prefixRangeEnd(start);
+    this.#nextPage = this.#read(start);
   }
 
   /** The entry at the cursor. It is undefined if the next page has yet to be loaded, or at the end. */
@@ -63,7 +66,8 @@ export class Cursor {
 
   #read(from: Uint8Array): Promise<RangeResult> {
     const options = { limit: this.#limit, signal: this.#context.signal };
-    const page = retryTransient(this.#context, () => this.#store.range({ from }, options));
+    const span = this.#end === undefined ? { from } : { from, to: this.#end };
+    const page = retryTransient(this.#context, () => this.#store.range(span, options));
     // Avoid an unhandled rejection if the page is never used. If it is used, `loadPage` throws the error.
     page.catch(() => undefined);
     return page;

@@ -1,7 +1,7 @@
 import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
-import { NO_LEASE } from '../store/operations.ts';
 import type { Change } from '../store/types.ts';
 import type { KeyChange } from './comparison.ts';
+import { isMovable } from './job-ids.ts';
 
 /** Maximum keys with buffered changes. Beyond that, backpressure pauses the watch. */
 const MAX_KEYS = 5_000;
@@ -48,7 +48,7 @@ export class PendingChanges {
 
   #add(change: Change): void {
     const { keyBytes: key, revision } = change;
-    const value = change.type === 'put' && change.entry.lease === NO_LEASE ? change.entry.bytes : null;
+    const value = change.type === 'put' && isMovable(change.entry) ? change.entry.bytes : null;
     // latin1 maps each byte to one character, so distinct keys yield distinct strings.
     this.#changes.set(Buffer.from(key).toString('latin1'), { key, value });
     this.#revision = change.isLast ? revision : revision - 1;

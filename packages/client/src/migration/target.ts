@@ -2,6 +2,7 @@ import { type Condition, key, NO_LEASE, type Operation, put } from '../store/ope
 import type { BasicStore, GetResult, TxnResult } from '../store/types.ts';
 import { ClientError, misuseError } from '../support/error.ts';
 import { Cursor } from './cursor.ts';
+import { PutBuilder } from './job-ids.ts';
 import { type CallContext, retryTransient } from './retry.ts';
 import { checkRevisionGap, raiseRevision } from './revision.ts';
 
@@ -17,12 +18,14 @@ export const FENCE_KEY = 'polder/copy';
  */
 export class Target {
   readonly store: BasicStore;
+  readonly puts: PutBuilder;
   readonly #context: CallContext;
   #token = '';
 
   constructor(context: CallContext, store: BasicStore) {
     this.#context = context;
     this.store = store;
+    this.puts = new PutBuilder(context, store);
   }
 
   /**

@@ -1,5 +1,6 @@
 import { type Comparison as Condition, NO_LEASE, type Step } from '../store/operations.ts';
 import type { KeyChange } from './comparison.ts';
+import { isJobId } from './job-ids.ts';
 import type { Target } from './target.ts';
 
 /** Polder and etcd accept 128 conditions, 128 operations and 1.5 MiB per transaction. A large value is sent alone. */
@@ -55,16 +56,18 @@ export class BatchWriter {
     this.writtenCount += batch.length;
   }
 
-  /** A key is deleted only if it has no lease, because leased keys belong to programs that already use the target. */
-  #commit(batch: readonly KeyChange[]): Promise<boolean> {
+  /** Apart from ids, a key is deleted only if it has no lease, because leased keys belong to programs that already use the target. */
+  async #commit(batch: readonly KeyChange[]): Promise<boolean> {
     const conditions = batch.flatMap(({ key, value }): Condition[] => {
       const span = { from: key, to: null };
-      return value === null ? [{ condition: true, span, result: 'equal', target: 'lease', value: NO_LEASE }] : [];
+      return value === null && !isJobId(key)
+        ? [{ condition: true, span, result: 'equal', target: 'lease', value: NO_LEASE }]
+        : [];
     });
-    const steps = batch.map(({ key, value }): Step => {
+    const steps = batch.map(async ({ key, value }): Promise<Step> => {
       if (value === null) return { operation: true, type: 'delete', span: { from: key, to: null } };
-      return { operation: true, type: 'put', key, value, lease: NO_LEASE };
+      return this.#target.puts.build(key, value);
     });
-    return this.#target.write(conditions, steps);
+    return this.#target.write(conditions, await Promise.all(steps));
   }
 }

@@ -1,7 +1,8 @@
 import { Cursor } from '../migration/cursor.ts';
+import { isJobId, isMovable, PutBuilder, QUEUES_PREFIX } from '../migration/job-ids.ts';
 import { type CallContext, retryTransient } from '../migration/retry.ts';
 import { raiseRevision } from '../migration/revision.ts';
-import { type Comparison, type Condition, type KeySpan, key, NO_LEASE, type Step } from '../store/operations.ts';
+import { type Comparison, type Condition, type KeySpan, key, type Step } from '../store/operations.ts';
 import type { BasicStore, Entry } from '../store/types.ts';
 import { type Clock, systemClock } from '../support/clock.ts';
 import { ClientError } from '../support/error.ts';
@@ -15,8 +16,9 @@ const MAX_BATCH_BYTES = 1_000_000;
 
 /**
  * Rebalances keys onto newly added clusters. Stop all programs that use the store first; otherwise they fail with
- * `Reset`. Keys with a lease are not moved, because their owners recreate them. If the call is interrupted, retry it.
- * Resolves with the number of moved keys. Keys that a concurrent write forces to be moved again count twice.
+ * `Reset`. Keys with a lease are not moved, because their owners recreate them, but the ids of jobs are. If the
+ * call is interrupted, retry it. Resolves with the number of moved keys. Keys that a concurrent write forces to be moved
+ * again count twice.
  */
 export async function repartition(
   stores: readonly BasicStore[],
@@ -41,7 +43,9 @@ export async function repartition(
     for (let previousMovedCount = -1; previousMovedCount !== movedCount;) {
       previousMovedCount = movedCount;
       const clusters = await Promise.all(placement.stores.map((store) => beginRound(context, store)));
-      for (const cluster of clusters) movedCount += await moveMisplacedKeys(context, clusters, cluster);
+      for (const cluster of clusters) {
+        for (const onlyIds of [true, false]) movedCount += await moveMisplacedKeys(context, clusters, cluster, onlyIds);
+      }
     }
     await endRepartition(placement);
     return movedCount;
@@ -92,14 +96,15 @@ async function moveMisplacedKeys(
   context: CallContext,
   clusters: readonly FencedCluster[],
   source: FencedCluster,
+  onlyIds: boolean,
 ): Promise<number> {
   const batches = clusters.map((to) => new Batch(context, source, to));
-  const cursor = new Cursor(context, source.store);
+  const cursor = new Cursor(context, source.store, onlyIds ? QUEUES_PREFIX : '');
   for (; await cursor.loadPage(); cursor.advance()) {
     const entry = cursor.entry as Entry;
     const targetIndex = partitionOf(entry.keyBytes, clusters.length);
-    if (clusters[targetIndex] !== source && entry.lease === NO_LEASE && entry.key !== PARTITION_KEY)
-      await batches[targetIndex]?.add(entry);
+    const isSelected = onlyIds ? isJobId(entry.keyBytes) : isMovable(entry) && entry.key !== PARTITION_KEY;
+    if (isSelected && clusters[targetIndex] !== source) await batches[targetIndex]?.add(entry);
   }
   for (const batch of batches) await batch.flush();
   return batches.reduce((sum, { movedCount }) => sum + movedCount, 0);
@@ -111,6 +116,7 @@ class Batch {
   readonly #context: CallContext;
   readonly #source: FencedCluster;
   readonly #destination: FencedCluster;
+  readonly #puts: PutBuilder;
   #entries: Entry[] = [];
   #bytes = 0;
 
@@ -118,6 +124,7 @@ class Batch {
     this.#context = context;
     this.#source = source;
     this.#destination = destination;
+    this.#puts = new PutBuilder(context, destination.store);
   }
 
   async add(entry: Entry): Promise<void> {
@@ -132,9 +139,7 @@ class Batch {
     if (entries.length === 0) return;
     this.#entries = [];
     this.#bytes = 0;
-    const puts = entries.map(({ keyBytes, bytes: value }): Step => {
-      return { operation: true, type: 'put', key: keyBytes, value, lease: NO_LEASE };
-    });
+    const puts = await Promise.all(entries.map(({ keyBytes, bytes }) => this.#puts.build(keyBytes, bytes)));
     const { succeeded } = await retryTransient(this.#context, () =>
       this.#destination.store.txn([this.#destination.fence], puts),
     );
