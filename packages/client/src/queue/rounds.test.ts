@@ -36,3 +36,17 @@ test('with a backlog, a claim reads no payload', async () => {
   while (worker.values.length === 0) await world.clock.sleep(1);
   expect(worker.countPayloadReads()).toBeGreaterThan(0);
 });
+
+test('the bytes that a worker sends for a job do not grow with the concurrency of its key', async () => {
+  const measure = async (concurrency: number): Promise<number> => {
+    const { store, connect, clock } = startVirtualStore();
+    await store.queue('mail').addAll(Array.from({ length: 200 }, () => ({ value: 1, key: 'k', concurrency })));
+    const worker = connect();
+    const propose = vi.spyOn(worker.client, 'propose');
+    void worker.store.queue('mail').work(() => clock.sleep(10), { concurrency });
+    await clock.sleep(5_000);
+    expect(await store.queue('mail').status()).toMatchObject({ waiting: 0, running: 0 });
+    return propose.mock.calls.reduce((sum, [request]) => sum + JSON.stringify(request, decodeBytes).length, 0);
+  };
+  expect(await measure(32)).toBeLessThan(await measure(2));
+});
