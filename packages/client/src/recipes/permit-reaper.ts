@@ -21,14 +21,14 @@ type PermitEnds = Map<string, number>;
 const endsByStore = new WeakMap<BasicStore, Map<string, PermitEnds>>();
 
 /**
- * Must be called with the lifetimes of all permits that a read of `prefix` has returned, by key. Returns when the first
- * of them ends, by the monotonic clock.
+ * Must be called with the lifetimes of all permits that a read of `prefix` has returned, by key. Returns when each of
+ * them ends, by the monotonic clock.
  */
 export function observePermits(
   context: RecipeContext,
   prefix: string,
   lifetimesMs: ReadonlyMap<string, number>,
-): number {
+): ReadonlyMap<string, number> {
   const endsByPrefix = endsByStore.get(context.store) ?? new Map<string, PermitEnds>();
   endsByStore.set(context.store, endsByPrefix);
   const ends: PermitEnds = endsByPrefix.get(prefix) ?? new Map();
@@ -39,7 +39,7 @@ export function observePermits(
     endsByPrefix.set(prefix, ends);
     void reapUntilEmpty(context, prefix, ends, () => endsByPrefix.delete(prefix));
   }
-  return findFirstEndMs(ends);
+  return ends;
 }
 
 function findFirstEndMs(ends: PermitEnds): number {

@@ -52,8 +52,8 @@ export class PermitReserver {
   isExhausted = false;
   readonly #context: RecipeContext;
   /**
-   * The rate limit's key prefix, without the trailing slash. Each direct child `LEASE+LIFETIME_MS` holds the permit
-   * count of one reservation. Deeper keys belong to other rate limits: the keys of `a/b`, for example, lie below the
+   * The rate limit's key prefix, without the trailing slash. Each direct child `LEASE~PER_MS+LIFETIME_MS` holds the
+   * permit count of one reservation. Deeper keys belong to other rate limits: the keys of `a/b`, for example, lie below the
    * prefix of `a`.
    */
   readonly #parentKey: string;
@@ -116,7 +116,10 @@ export class PermitReserver {
       );
       const validityMs = Math.max(this.#minValidityMs, neededMs);
       const count = Math.min(freePermits, getWantedCount());
-      const reservation = { ...(await this.#chooseKey(entries.length, validityMs, signal)), count };
+      const reservation = {
+        ...(await this.#chooseKey(entries.filter(({ key }) => this.#counts(key)).length, validityMs, signal)),
+        count,
+      };
       if (await this.#tryReserve(reservation, signal)) return reservation;
       await backoff.wait(signal);
     }
@@ -152,7 +155,7 @@ export class PermitReserver {
     const validityMs = neededMs + (isShared ? this.#perMs / SLICES_PER_WINDOW : 0);
     const lifetimeMs = Math.ceil(this.#perMs + validityMs);
     const lease = await grantLease(this.#context, { ttlMs: lifetimeMs, keepAlive: false, signal });
-    const key = `${this.#prefix}${lease.id.toString(16)}+${lifetimeMs}`;
+    const key = `${this.#prefix}${lease.id.toString(16)}~${this.#perMs}+${lifetimeMs}`;
     return { key, lease, requestedAt, validityMs, earlierCount: 0 };
   }
 
@@ -163,8 +166,16 @@ export class PermitReserver {
     const parseLifetimeMs = (key: string): number =>
       Number(/\+(\d+)$/.exec(key)?.[1] ?? this.#perMs + this.#minValidityMs);
     const lifetimesMs = new Map(permits.map(({ key }) => [key, parseLifetimeMs(key)]));
-    this.#firstEndMs = observePermits(this.#context, this.#prefix, lifetimesMs);
-    return permits.reduce((sum, { text }) => sum + Number(text), 0);
+    const endsMs = observePermits(this.#context, this.#prefix, lifetimesMs);
+    const counted = permits.filter(({ key }) => this.#counts(key));
+    this.#firstEndMs = counted.reduce((min, { key }) => Math.min(min, endsMs.get(key) as number), Infinity);
+    return counted.reduce((sum, { text }) => sum + Number(text), 0);
+  }
+
+  /** Only equal windows count together. A key that names no window counts for all. */
+  #counts(key: string): boolean {
+    const window = /~([^~/]+)\+\d+$/.exec(key)?.[1];
+    return isDirectChild(this.#parentKey, key) && (window === undefined || Number(window) === this.#perMs);
   }
 
   /**

@@ -46,6 +46,7 @@ test('a process with a shorter window does not end the permits of a longer one',
   const { store, connect, clock } = startVirtualStore();
   await store.rateLimit('a', HOURLY).take();
   await connect().store.rateLimit('a', { limit: 1, per: '1s' }).take();
+  await store.rateLimit('a', HOURLY).take();
   expect(clock.monotonicMs()).toBeGreaterThanOrEqual(HOUR);
 });
 
@@ -166,4 +167,22 @@ test('processes that take permits one by one keep a high limit with few keys', a
   expect(useTimesMs).toHaveLength(3 * limit);
   const spansMs = useTimesMs.slice(limit).map((ms, index) => ms - Number(useTimesMs[index]));
   expect(Math.min(...spansMs)).toBeGreaterThanOrEqual(HOUR);
+});
+
+test('limits with one name count together only if their windows are equal', async () => {
+  const { store } = startVirtualStore();
+  const take = (limit: number, per: string | number) => store.rateLimit('a', { limit, per }).take({ timeout: 0 });
+  await take(1, '1s');
+  await take(2, '1h');
+  await take(2, HOUR);
+  await take(1, '1m');
+  await expect(take(1, '1m')).rejects.toMatchObject({ retryAfterMs: expect.closeTo(MINUTE, -4) });
+  await expect(take(2, '60m')).rejects.toMatchObject({ retryAfterMs: expect.closeTo(HOUR, -4) });
+});
+
+test('a permit whose key names no window counts for every window', async () => {
+  const { store } = startVirtualStore();
+  await store.put('rates/a/5ea0+61000', '1', { lease: await store.lease({ ttl: '61s', keepAlive: false }) });
+  for (const per of ['1s', '1h'])
+    await expect(store.rateLimit('a', { limit: 1, per }).take({ timeout: 0 })).rejects.toThrow('in use');
 });

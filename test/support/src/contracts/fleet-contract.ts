@@ -40,6 +40,7 @@ export function fleetContract(start: StartFixture): void {
       ).toBeLessThanOrEqual(4);
     }
     const limit = stores[0]?.rateLimit('mail-api', { limit: 1, per: '1m' });
+    await limit?.take();
     await expect(limit?.take({ timeout: 50 })).rejects.toMatchObject({ code: 'Timeout', outcome: 'notApplied' });
   });
 
