@@ -41,16 +41,14 @@ test.each(MINUTELY)('%o runs each tick of an outage, in order and with its own t
   expect(errors).toEqual([]);
 });
 
-test.each(MINUTELY)('%o makes up for 1,000 ticks, and reports the rest', async (times) => {
+test.each(MINUTELY)('%o makes up for an outage of any length', async (times) => {
   const { clock, runFor, getGaps, errors } = startSchedules();
   await runFor(1.5 * MINUTE, times);
-  const earlierCount = getGaps().length;
   await clock.sleep(1_500 * MINUTE);
   await runFor(3 * MINUTE, times);
-  expect(getGaps().findIndex((gap) => gap !== 1)).toBe(earlierCount + 1_000);
-  expect(getGaps().every(Number.isInteger)).toBe(true);
-  expect(getGaps().at(-1)).toBe(1);
-  expect(errors).toMatchObject([{ code: 'TooLarge', message: expect.stringContaining('were skipped') }]);
+  expect(new Set(getGaps())).toEqual(new Set([1]));
+  expect(getGaps().length).toBeGreaterThan(1_500);
+  expect(errors).toEqual([]);
 });
 
 test('an interval that replaces a pattern makes up for the time since the last run', async () => {
