@@ -19,10 +19,19 @@ export interface EmbeddedCluster {
 }
 
 /** Resolves once the member in this process is the leader. */
-export async function startEmbeddedCluster(kind: EmbeddedKind, checkoutPath = ''): Promise<EmbeddedCluster> {
+export async function startEmbeddedCluster(
+  kind: EmbeddedKind,
+  checkoutPath = '',
+  options: { readonly peerSecret?: string } = {},
+): Promise<EmbeddedCluster> {
   const addresses = await loopbackMembers(3);
   const members = addresses.map(({ name, id, peerPort }) => ({ name, id, peerPort }));
-  const memberOptions = ({ name, directory }: ProcessMember) => ({ name, members, dataDirectory: directory });
+  const memberOptions = ({ name, directory }: ProcessMember) => ({
+    ...options,
+    name,
+    members,
+    dataDirectory: directory,
+  });
   const cluster = new ProcessCluster(
     {
       name: kind,

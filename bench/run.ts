@@ -23,6 +23,7 @@ import { benchLab } from './lab/lab.ts';
 import { formatLabTable } from './lab/report.ts';
 import { type BenchOptions, parseOptions } from './options.ts';
 import { benchPbs, formatPbs } from './pbs.ts';
+import { benchPeerSecret, formatPeerSecret } from './peer-secret.ts';
 import { formatAccuracy } from './plan/accuracy-report.ts';
 import { benchPlanAccuracy } from './plan/agreement.ts';
 import { benchQueue, formatQueueTables } from './queue/queue.ts';
@@ -49,6 +50,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   ['kv', { isDefault: true, run: createRunner(benchKv, formatKvTable) }],
   ['cpu-ratio', { isDefault: false, run: createRunner(benchCpuRatio, formatCpuRatioTable) }],
   ['embedded', { isDefault: true, run: createRunner(benchEmbedded, formatEmbeddedTable) }],
+  ['peer-secret', { isDefault: false, run: createRunner(benchPeerSecret, formatPeerSecret) }],
   ['features', { isDefault: false, run: createRunner(benchFeatures, formatFeatures) }],
   ['sqlite', { isDefault: false, run: createRunner(benchSqlite, formatSqliteTable) }],
   ['consensus', { isDefault: false, run: createRunner(benchConsensus, formatConsensusTable) }],
