@@ -9,10 +9,9 @@ function collectWarnings(): string[] {
   return warnings;
 }
 
-test('a policy warns once of an option that it ignores', async () => {
-  const warnings = collectWarnings();
-  for (const timeoutMs of [1, 2]) await retry().run((context) => retry().run(() => 1, context), { timeoutMs } as never);
-  expect(warnings).toEqual([expect.stringContaining('ignores the option "timeoutMs"')]);
+test('a policy refuses an option that it does not know, and accepts a context in their place', async () => {
+  await expect(retry().run(() => 1, { timeoutMs: 1 } as never)).rejects.toMatchObject({ code: 'MISCONFIGURED' });
+  expect(await retry().run((context) => retry().run(() => 1, context))).toBe(1);
 });
 
 test('a lock warns once of a ttl that looks like seconds, and its timeout names the unit', async () => {

@@ -4,7 +4,7 @@ import type { Entry, GetResult, Lease, Registration, Store } from '../store/type
 import { abortError, unlessAborted, withDeadline } from '../support/deadline.ts';
 import { toMilliseconds, toTtlMs } from '../support/duration.ts';
 import { ClientError, misuseError } from '../support/error.ts';
-import { checkOptions } from '../support/options.ts';
+import { checkOptions, refuseOptions } from '../support/options.ts';
 import { makePrintable } from '../support/printing.ts';
 import { SERVICES_PREFIX } from './follow.ts';
 import { checkName, toJson } from './shared/arguments.ts';
@@ -107,7 +107,8 @@ class ServiceRegistration implements Registration {
     void this.#maintain();
   }
 
-  async update(value: unknown): Promise<void> {
+  async update(value: unknown, options?: unknown): Promise<void> {
+    refuseOptions('update', options);
     this.#json = toJson(value);
     if (this.lost.aborted) throw abortError(this.lost);
     if (this.#stopController.signal.aborted)

@@ -1,7 +1,7 @@
 import { keyBytes } from '../store/operations.ts';
 import type { Entry, GetResult, Store, Value } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
-import { checkFunction, checkOptions } from '../support/options.ts';
+import { checkFunction, checkOptions, refuseOptions } from '../support/options.ts';
 import { makePrintable } from '../support/printing.ts';
 import { toJson } from './shared/arguments.ts';
 import type { RecipeContext } from './shared/context.ts';
@@ -68,7 +68,8 @@ class WatchedValue<T> implements Value<T> {
     return this.#termination === null && this.#context.probe.isStoreReachable;
   }
 
-  async update(updater: (value: T) => T): Promise<T> {
+  async update(updater: (value: T) => T, options?: unknown): Promise<T> {
+    refuseOptions('update', options);
     checkFunction(updater, 'The argument of update, which returns the new value,');
     const newValue = await this.#context.transact(
       async (transaction) => {

@@ -1,6 +1,5 @@
 import { formatValue, misconfigured } from '../base/options.ts';
 import type { Outcome } from '../base/outcome.ts';
-import { warnOnce } from '../base/warnings.ts';
 import { isResponse } from '../http/response.ts';
 import type { Runtime } from '../runtime/runtime.ts';
 import { Call, type CallOptions, type Work } from './call.ts';
@@ -189,19 +188,13 @@ function findUsageError(work: unknown, options: CallOptions | undefined): Error 
 const PUBLIC_OPTIONS = ['signal', 'timeout', 'idempotent', 'priority', 'key', 'parent'];
 const KNOWN_OPTIONS = new Set([...PUBLIC_OPTIONS, 'once', 'request', 'failover']);
 
-/** Unknown fields only cause a warning, because callers may forward their own options object. */
 function findInvalidOption(options: CallOptions | undefined): string | null {
   if (options === undefined) return null;
   if (typeof options !== 'object') return `options is ${formatValue(options)}`;
   if ('aborted' in options) return 'options is an AbortSignal';
   // A context may serve as the options, for its signal.
   for (const name in 'remainingMs' in options ? {} : options) {
-    if (KNOWN_OPTIONS.has(name)) continue;
-    warnOnce(
-      'POLDER_UNKNOWN_OPTION',
-      name,
-      `run ignores the option "${name}". Its options are ${PUBLIC_OPTIONS.join(', ')}.`,
-    );
+    if (!KNOWN_OPTIONS.has(name)) return `run has no option "${name}", only ${PUBLIC_OPTIONS.join(', ')}`;
   }
   const { idempotent, key, priority, parent } = options;
   if (typeof (idempotent ?? true) !== 'boolean') return `idempotent is ${formatValue(idempotent)}`;
