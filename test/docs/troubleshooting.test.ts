@@ -23,6 +23,7 @@ const EXEMPT_CODES = {
     'CommandRefused',
     'CommandTooLarge',
     'CommitFailed',
+    'IncompleteBackup',
     'InvalidCommand',
     'LogFailed',
     'NoOverwrite',

@@ -309,8 +309,6 @@ describe('retries after a redirect', () => {
     });
   const CLIENTS: Record<string, (url: string, method: string) => Promise<unknown>> = {
     'service().fetch': (url, method) => service('a', { ...LONG_TIMEOUT, retry: quickRetry() }).fetch(url, { method }),
-    'fetch in service().run': (url, method) =>
-      service('a', { ...LONG_TIMEOUT, retry: quickRetry() }).run(() => fetch(url, { method })),
     'fetch that throws': (url, method) => quickRetry().run(() => fetchOrThrow(url, method)),
     'fetch with isTransient': (url, method) =>
       retry({ baseDelay: 0, on: isTransient }).run(() => fetch(url, { method })),
@@ -331,6 +329,13 @@ describe('retries after a redirect', () => {
         }
       }
     }
+  });
+
+  test.each(['POST', 'GET'])("a service's run sends a redirected %s once", async (method) => {
+    [receivedRequests, firstRequestAction] = [[], 'answer'];
+    const url = `${origin}/charges?status=302&to=${encodeURIComponent(closedOrigin)}`;
+    await service('a', { ...LONG_TIMEOUT, retry: quickRetry() }).tryRun(() => fetch(url, { method }));
+    expect(receivedRequests).toHaveLength(1);
   });
 
   test('a POST is still retried if its connection is refused before any redirect', async () => {
