@@ -293,3 +293,12 @@ function replayInMemory(log: readonly Entry[]): KvStateMachine {
   for (const logEntry of log) machine.apply(logEntry);
   return machine;
 }
+
+it('finishes a compaction before the next checkpoint, however much the writes have left unwritten', () => {
+  const machine = open(new MemoryStorage());
+  const value = new Uint8Array(100_000);
+  for (let index = 1; index <= 200; index++) machine.apply(entry(index, { type: 'put', key: utf8('a'), value }));
+  machine.apply(entry(201, { type: 'compact', revision: 201 }));
+  while (machine.continueCompaction());
+  expect(machine.sizeBytes()).toBeLessThan(3 * value.length);
+});
