@@ -6,6 +6,11 @@ import type { Store, Transaction } from './types.ts';
 const LATE_WORK: Record<string, (t: Transaction, store: Store) => Promise<unknown>> = {
   'a write after a read': (t) => t.get('b').then(() => t.put('b', '1')),
   'a write after a range': (t) => t.range({ prefix: 'b' }).then(() => t.delete('b')),
+  'a write after two reads': (t) =>
+    t
+      .get('b')
+      .then(() => t.get('c'))
+      .then(() => t.put('b', '1')),
   'an add': (transaction, store) => store.queue('mail').add(1, { transaction }),
   'an add with an id': (transaction, store) => store.queue('mail').add(1, { transaction, id: 'A', key: 'k' }),
 };
@@ -14,7 +19,7 @@ test.each(Object.entries(LATE_WORK))('a transaction that does not await %s write
   const { store } = startVirtualStore();
   const result = store.transact(async (t) => {
     t.put('a', '1');
-    start(t, store).catch(() => undefined);
+    void start(t, store);
   });
   await expect(result).rejects.toMatchObject({ code: 'Misused', outcome: 'notApplied' });
   expect((await store.range({ prefix: '' })).entries).toEqual([]);
@@ -28,6 +33,19 @@ test('a transaction commits although a read was not needed, or has lost a race',
     t.put('a', '1');
   });
   expect((await store.get('a')).entry?.text).toBe('1');
+});
+
+test('reads that end after the callback neither fail the transaction nor make it conflict', async () => {
+  const { store } = startVirtualStore();
+  let runs = 0;
+  await store.transact(async (t) => {
+    runs++;
+    await t.get('a');
+    await store.put('hot', String(runs));
+    for (let index = 0; index < 200; index++) void t.get(`unused/${index}`).then(() => t.get('hot'));
+    t.put('a', '1');
+  });
+  expect([runs, (await store.get('a')).entry?.text]).toEqual([1, '1']);
 });
 
 test('a write to a transaction that has committed throws', async () => {
