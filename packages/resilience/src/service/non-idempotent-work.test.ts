@@ -138,3 +138,8 @@ test.each([
   };
   expect(await countRuns(run, throwing(genericError()))).toBe(expected);
 });
+
+test("an outer retry does not repeat a service's work after a proof that speaks for one request", async () => {
+  const nested: Run = (work, { runtime }) => retry({ runtime }).run(() => service('a', { runtime }).run(work));
+  expect(await countRuns(nested, throwing(httpError(429)))).toBe(1);
+});
