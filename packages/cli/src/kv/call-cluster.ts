@@ -66,7 +66,8 @@ export function asCommandError(type: 'read' | 'write', error: ClientError): Comm
     const advice = 'The write may have been applied, or may be applied later. Read the key before retrying.';
     return new CommandError(ExitCode.unknown, `${problem}. ${advice}`, { cause: error });
   }
-  if (code !== 'NoLeader' && code !== 'Timeout') {
+  // A member refuses other machines like one without a leader, so that clients fail over.
+  if ((code !== 'NoLeader' && code !== 'Timeout') || text.includes('serving other machines')) {
     return new CommandError(ExitCode.failure, ADVICE.get(text) ?? text, { cause: error });
   }
   const consequence = type === 'write' ? ', so nothing was written' : '';
