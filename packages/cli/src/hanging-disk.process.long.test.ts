@@ -19,7 +19,8 @@ const fifo = __dirname + '/fifo';
 const hangable = (sync) => function (...args) {
   if (!fs.existsSync(fifo)) return sync.apply(this, args);
   fs.writeFileSync(__dirname + '/hangs', '');
-  return fs.promises.open(fifo);
+  // A real request keeps its callback alive, and with it the file, which Node must not collect while it is open.
+  return fs.promises.open(fifo).finally(() => [this, args]);
 };
 for (const name of ['fdatasync', 'fsync']) fs[name] = hangable(fs[name]);
 fs.promises.open(__filename).then((handle) => {

@@ -13,6 +13,7 @@ test('a full store fails only the puts of a batch, and says that they had no eff
     members,
     dataDirectory: temporaryDirectory(),
     quotaBytes: 1e6,
+    autoCompactionRetention: 0,
   });
   await using store = await connect(`127.0.0.1:${members[0]?.clientPort}`, { ...LONG_TIMEOUT, batch: true });
   const put = (key: string) => store.put(key, 'x'.repeat(400_000), LONG_TIMEOUT);
