@@ -76,6 +76,8 @@ function spawnMember(memberId: number): ChildProcess {
     MEMBER_LIST,
     '--quota-bytes',
     String(QUOTA_BYTES),
+    '--auto-compaction-retention',
+    '0',
   ];
   const args = [POLDER, 'serve', '--name', `m${memberId}`, ...flags, '--log-level', 'error'];
   return spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'] });

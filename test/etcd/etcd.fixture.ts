@@ -50,7 +50,8 @@ polderArgs.push('--data', takeFlag('--data-dir') ?? `${name}.etcd`);
 polderArgs.push('--listen-metrics-urls', [healthUrl, takeFlag('--listen-metrics-urls')].filter(Boolean).join(','));
 if (isJoining) polderArgs.push('--join');
 const quota = takeFlag('--quota-backend-bytes');
-if (quota !== undefined) polderArgs.push('--quota-bytes', quota);
+// Like etcd, a member with a small quota keeps all history.
+if (quota !== undefined) polderArgs.push('--quota-bytes', quota, '--auto-compaction-retention', '0');
 // In Polder, setting a trusted CA is enough to require client certificates. etcd 3.4 requires them only with
 // --client-cert-auth.
 if (!flags.has('--client-cert-auth')) takeFlag('--trusted-ca-file');

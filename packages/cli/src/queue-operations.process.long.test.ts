@@ -35,7 +35,7 @@ class Deployment {
   #nextJobNumber = 0;
 
   private constructor(quotaFlag: string) {
-    this.#flags = [quotaFlag, String(QUOTA_BYTES)];
+    this.#flags = [quotaFlag, String(QUOTA_BYTES), '--auto-compaction-retention', '0'];
   }
 
   static async start(program: ServerProgram, quotaFlag: string, memberCount: number): Promise<Deployment> {

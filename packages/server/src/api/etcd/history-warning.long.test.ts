@@ -30,7 +30,7 @@ test('warns once at each threshold, with the size of the history and the remedy'
   await putAndCheck(100, () => 0);
   await putAndCheck(1_000, () => 0);
   expect(warnings).toMatchObject([{ historyBytes: 290_000 }]);
-  expect(warnings[0]?.message).toMatch(/50 % of the quota.*"polder compact 5001".*set --auto-compaction-retention/);
+  expect(warnings[0]?.message).toMatch(/50 % of the quota.*"polder compact 5001".*omit --auto-compaction-retention/);
   await putAndCheck(1_000, () => 0);
   expect(warnings).toHaveLength(2);
 });
