@@ -50,6 +50,8 @@ export function send(response: HttpResponse, code: number, type: string, body: s
 
 /** Resolves when the client can take more data, or when its connection is closed. */
 export function waitForDrain(response: HttpResponse): Promise<void> {
+  // The connection may have closed while the caller produced its data.
+  if (response.destroyed) return Promise.resolve();
   return new Promise((resolve) => {
     const done = (): void => {
       response.off('drain', done);
