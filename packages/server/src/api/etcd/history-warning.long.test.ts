@@ -54,7 +54,11 @@ test('warns again after a compaction, and suggests shortening the retention if i
 
 test('a member logs the warning while it still accepts writes', async () => {
   const lines: string[] = [];
-  await using member = await startMember({ quotaBytes: QUOTA_BYTES, logTo: { write: (line) => lines.push(line) } });
+  await using member = await startMember({
+    quotaBytes: QUOTA_BYTES,
+    autoCompactionRetention: 0,
+    logTo: { write: (line) => lines.push(line) },
+  });
   for (let round = 0; round < 6; round++) await member.put('key', new Uint8Array(100_000));
   await expect.poll(() => lines.join('')).toContain('of it is history');
   await member.put('key', 'still accepted');

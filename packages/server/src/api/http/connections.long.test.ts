@@ -199,8 +199,7 @@ test('a port at its connection limit logs a warning, serves health checks, and r
   expect(await fetchMetrics()).toMatch(/polder_client_connections_refused_total [1-9]/);
   expect(watch.closed).toBe(false);
   admittedSessions[1]?.destroy();
-  while (!(await fetchMetrics()).includes(`polder_client_connections ${MAX_CONNECTIONS}\n`));
-  expect(await callStatus(await openSession(), '127.0.0.1')).toBe('0');
+  await expect.poll(async () => callStatus(await openSession(), '127.0.0.1')).toBe('0');
 });
 
 test('idle connections beyond the connection limit do not block health checks', async () => {

@@ -58,7 +58,7 @@ test('probes list their checks, and leave out those that are excluded, as etcd d
   };
   expect(await get('/readyz?verbose')).toEqual([
     200,
-    '[+]serializable_read ok\n[+]linearizable_read ok\n[+]data_corruption ok\n[+]non_learner ok\n[+]disk ok\nok\n',
+    '[+]serializable_read ok\n[+]linearizable_read ok\n[+]data_corruption ok\n[+]non_learner ok\n[+]remote_clients ok\n[+]disk ok\nok\n',
   ]);
   store.failureCode = 'NoLeader';
   expect(await get('/readyz')).toEqual([
