@@ -78,8 +78,8 @@ describe.skipIf(lacksChromium)('the dare', () => {
     } else {
       await link.click();
       await page.getByRole('link', { name: 'Job queues' }).click();
-      await page.getByRole('link', { name: 'set a retention' }).click();
-      expect(await page.locator(':target').innerText()).toBe('Set a retention');
+      await page.getByRole('link', { name: 'start out of order' }).click();
+      expect(await page.locator(':target').innerText()).toBe('Queues');
     }
     await page.close();
   });
