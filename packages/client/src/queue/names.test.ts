@@ -38,3 +38,11 @@ test('the keys of a stored queue a/failed are not counted as dead letters of a (
   const control = new QueueControl({ store, clock }, KEYS, new SortKeyGenerator(clock));
   expect(await control.counts()).toMatchObject({ failed: 1 });
 });
+
+test('the jobs of the first layout with the ids failed and ids are converted', async () => {
+  const { store, clock } = startVirtualStore();
+  for (const id of ['failed', 'ids']) await store.put(`queues/a/jobs/${id}/value`, '{"to":"ann"}');
+  const control = new QueueControl({ store, clock }, KEYS, new SortKeyGenerator(clock));
+  expect(await control.counts()).toMatchObject({ waiting: 2 });
+  expect((await store.queue('a').waiting()).map(({ id }) => id)).toEqual(['failed', 'ids']);
+});

@@ -14,7 +14,14 @@ import { Semaphore } from '../semaphore.ts';
 import { parseDueMs, type SortKeyGenerator } from '../sort-keys.ts';
 import { MAX_BATCH_BYTES, packOperations, takeBatch, when } from '../transactions.ts';
 import { OldKeys } from './old-keys.ts';
-import { type FoundJob, isFirstLayoutValue, parseClaims, readOldJobs } from './old-layouts.ts';
+import {
+  belongsToNestedQueue,
+  type FoundJob,
+  isFirstLayoutValue,
+  listAmbiguousKeys,
+  parseClaims,
+  readOldJobs,
+} from './old-layouts.ts';
 
 /** Each job counts as at least this many bytes, which limits a transaction to 250 jobs. */
 const MIN_JOB_BYTES = 4_000;
@@ -139,13 +146,16 @@ export async function readAndCountOldJobs(
     ...reads,
     get({ prefix: old.claims }),
     getWithLimits({ prefix: old.firstLayout }, { keysOnly: true }),
+    ...listAmbiguousKeys(old.firstLayout).map((name) => get(name)),
     ...[{ prefix: old.backlog }, ...old.laneSpans].map((span) => getWithLimits(span, { limit: 1, keysOnly: true })),
   ]);
   if (succeeded) return { read, oldCounts: null };
   const [claims, firstLayout, ...folders] = read.slice(reads.length) as [RangeResult, RangeResult, ...RangeResult[]];
+  const ambiguous = folders.splice(0, 2).flatMap(({ entries }) => entries);
+  const nestedCount = ambiguous.filter((stored) => belongsToNestedQueue(old.firstLayout, stored)).length;
   const firstLayoutJobs = firstLayout.entries.filter((stored) => isFirstLayoutValue(old.firstLayout, stored));
   const oldCounts = {
-    waiting: folders.reduce((sum, { count }) => sum + count, firstLayoutJobs.length),
+    waiting: folders.reduce((sum, { count }) => sum + count, firstLayoutJobs.length - nestedCount),
     running: parseClaims(claims.entries).length,
     heads: folders.slice(1).flatMap(({ entries }) => entries.map(parseEntry)),
   };
