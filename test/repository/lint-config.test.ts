@@ -17,7 +17,7 @@ test('every file pattern of the linter matches a file', () => {
   expect(patterns.filter((pattern) => !files.some((file) => posix.matchesGlob(file, pattern)))).toEqual([]);
 });
 
-test.each(['core/src/driver/driver.ts', 'client/src/recipes/lock.ts', 'client/src/queue/worker.ts'])(
+test.each(['core/src/driver/driver.ts', 'client/src/recipes/lock.ts', 'client/src/queue/worker/worker.ts'])(
   'the linter forbids real clocks in %s',
   (file) => {
     expect(files).toContain(`packages/${file}`);

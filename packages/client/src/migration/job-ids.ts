@@ -2,8 +2,8 @@
  * The dedup keys of jobs are the only leased keys that move with a store, because nobody would recreate them. They are
  * written before the other keys: `discard` and `cancel` take an id that is newer than a job for that of a later job.
  */
-import { ID_LIFETIME_MS } from '../queue/id-expiry.ts';
-import { SharedLease } from '../queue/shared-lease.ts';
+import { ID_LIFETIME_MS } from '../queue/producer/id-expiry.ts';
+import { SharedLease } from '../queue/producer/shared-lease.ts';
 import { NO_LEASE, type Step } from '../store/operations.ts';
 import type { BasicStore, Entry } from '../store/types.ts';
 import type { CallContext } from './retry.ts';

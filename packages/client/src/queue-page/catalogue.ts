@@ -1,10 +1,10 @@
 /** Discovers the queues of a store without scanning their jobs, and counts the jobs of each. */
 
-import { QueueControl, type QueueCounts } from '../queue/control.ts';
-import { prefixEnd, QueueKeys } from '../queue/keys.ts';
+import { QueueControl, type QueueCounts } from '../queue/control/control.ts';
+import { prefixEnd, QueueKeys } from '../queue/layout/keys.ts';
+import { SortKeyGenerator } from '../queue/layout/sort-keys.ts';
+import { chunk } from '../queue/layout/transactions.ts';
 import { OldKeys } from '../queue/migrations/old-keys.ts';
-import { SortKeyGenerator } from '../queue/sort-keys.ts';
-import { chunk } from '../queue/transactions.ts';
 import { checkName } from '../recipes/shared/arguments.ts';
 import { getWithLimits } from '../store/operations.ts';
 import type { BasicStore, RangeResult } from '../store/types.ts';

@@ -4,7 +4,7 @@
  * have consumed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { InspectedJob, QueueControl } from '../queue/control.ts';
+import type { InspectedJob, QueueControl } from '../queue/control/control.ts';
 import type { BasicStore, Duration } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';

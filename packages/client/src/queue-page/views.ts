@@ -1,6 +1,6 @@
 /** The views of the queue dashboard: all queues, one queue with a list of its jobs, or an error. */
-import type { InspectedJob, ListedJob, QueueCounts } from '../queue/control.ts';
-import type { Page } from '../queue/lookup.ts';
+import type { InspectedJob, ListedJob, QueueCounts } from '../queue/control/control.ts';
+import type { Page } from '../queue/control/lookup.ts';
 import type { FinishedStep } from '../store/types.ts';
 import type { CountedQueue } from './catalogue.ts';
 import { type Html, html } from './document.ts';

@@ -1,7 +1,7 @@
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import type { BasicStore, RequestOptions } from '../store/types.ts';
-import type { QueueKeys } from './keys.ts';
-import type { SortKeyGenerator } from './sort-keys.ts';
+import type { QueueKeys } from './layout/keys.ts';
+import type { SortKeyGenerator } from './layout/sort-keys.ts';
 
 /** A queue as one call sees it: each request of the store has the call's signal and timeout. */
 export interface CallScope {

@@ -6,9 +6,9 @@ import { ClientError } from '../support/error.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
-import { QueueControl } from './control.ts';
-import { QueueKeys } from './keys.ts';
-import { SortKeyGenerator } from './sort-keys.ts';
+import { QueueControl } from './control/control.ts';
+import { QueueKeys } from './layout/keys.ts';
+import { SortKeyGenerator } from './layout/sort-keys.ts';
 
 const SECOND = 1_000;
 

@@ -3,9 +3,9 @@ import type { Clock } from '../support/clock.ts';
 import '../recipes/permit-reserver.ts';
 import '../recipes/schedule/cron.ts';
 import '../recipes/schedule/schedule.ts';
-import '../queue/control.ts';
-import '../queue/add-batcher.ts';
-import '../queue/worker.ts';
+import '../queue/control/control.ts';
+import '../queue/producer/add-batcher.ts';
+import '../queue/worker/worker.ts';
 
 interface Timer {
   readonly dueMs: number;

@@ -8,11 +8,11 @@ import type { RangeResult } from '../../store/types.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
 import { BatchScale } from '../batch-scale.ts';
 import type { CallScope } from '../call-scope.ts';
-import { createJob, encodeName, type JobEntry, parseEntry, putEntry, putWaiting } from '../entries.ts';
-import { putWakeUp } from '../groups.ts';
+import { createJob, encodeName, type JobEntry, parseEntry, putEntry, putWaiting } from '../layout/entries.ts';
+import { putWakeUp } from '../layout/groups.ts';
+import { parseDueMs, type SortKeyGenerator } from '../layout/sort-keys.ts';
+import { MAX_BATCH_BYTES, packOperations, takeBatch, when } from '../layout/transactions.ts';
 import { Semaphore } from '../semaphore.ts';
-import { parseDueMs, type SortKeyGenerator } from '../sort-keys.ts';
-import { MAX_BATCH_BYTES, packOperations, takeBatch, when } from '../transactions.ts';
 import { OldKeys } from './old-keys.ts';
 import {
   belongsToNestedQueue,

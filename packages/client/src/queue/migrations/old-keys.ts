@@ -23,8 +23,8 @@
  */
 import { type Comparison, type Condition, key, type Operation, put } from '../../store/operations.ts';
 import type { Span } from '../../store/types.ts';
-import type { QueueKeys } from '../keys.ts';
-import { isEmpty } from '../transactions.ts';
+import type { QueueKeys } from '../layout/keys.ts';
+import { isEmpty } from '../layout/transactions.ts';
 
 export class OldKeys {
   readonly firstLayout: string;

@@ -4,7 +4,7 @@ import type { BasicStore } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
-import { SortKeyGenerator } from '../sort-keys.ts';
+import { SortKeyGenerator } from '../layout/sort-keys.ts';
 
 const OLD_JOBS = 700;
 const JOBS = 1_400;

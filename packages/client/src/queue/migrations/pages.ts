@@ -1,6 +1,6 @@
 import { getWithLimits } from '../../store/operations.ts';
 import type { BasicStore, Entry, RangeResult } from '../../store/types.ts';
-import { prefixEnd } from '../keys.ts';
+import { prefixEnd } from '../layout/keys.ts';
 
 /** A value may be a whole job of any size, so the first page is short. Later ones grow up to about `PAGE_BYTES`. */
 const FIRST_PAGE_SIZE = 16;

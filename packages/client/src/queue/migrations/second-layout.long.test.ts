@@ -6,7 +6,7 @@ import type { Job, Queue, Store } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
-import { formatTime } from '../sort-keys.ts';
+import { formatTime } from '../layout/sort-keys.ts';
 
 /**
  * The store entries of a queue, and when they were read. The queue has waiting jobs with and without group keys and

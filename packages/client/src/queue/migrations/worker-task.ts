@@ -1,8 +1,8 @@
 /** A worker migrates its queue when it starts, and then what processes of 0.8.0 still write. */
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { type CallScope, createCallScope } from '../call-scope.ts';
-import { startMaintenanceTask, type WorkerScope } from '../maintenance-task.ts';
-import { isEmpty } from '../transactions.ts';
+import { isEmpty } from '../layout/transactions.ts';
+import { startMaintenanceTask, type WorkerScope } from '../maintenance/maintenance-task.ts';
 import { migrateOldJobs } from './old-jobs.ts';
 import { mayBeNestedQueue, OldKeys } from './old-keys.ts';
 import { readInPages } from './pages.ts';

@@ -2,9 +2,9 @@
  * Checks the queue's reported state against the model (Q1 and Q11 in `queue/SPEC.md`), and looks for leftover keys
  * (Q12).
  */
-import { QueueControl } from '../../../queue/control.ts';
-import { QueueKeys } from '../../../queue/keys.ts';
-import { SortKeyGenerator } from '../../../queue/sort-keys.ts';
+import { QueueControl } from '../../../queue/control/control.ts';
+import { QueueKeys } from '../../../queue/layout/keys.ts';
+import { SortKeyGenerator } from '../../../queue/layout/sort-keys.ts';
 import { queueMetrics } from '../../../queue-page/metrics.ts';
 import { isFaultFreeAttempt, type Model, type ModelJob } from './model.ts';
 import type { SafetyChecker } from './safety.ts';

@@ -7,9 +7,9 @@
  * that is, given a slot. A wake-up is a key that asks the workers to admit a group's jobs.
  */
 
-import { parseWorkerName } from '../../../queue/claims.ts';
-import { QueueKeys } from '../../../queue/keys.ts';
-import { extractSortKey, formatTime, parseTimestamp } from '../../../queue/sort-keys.ts';
+import { parseWorkerName } from '../../../queue/layout/claims.ts';
+import { QueueKeys } from '../../../queue/layout/keys.ts';
+import { extractSortKey, formatTime, parseTimestamp } from '../../../queue/layout/sort-keys.ts';
 import { type Condition, comparisonsOf, type Operation, put, type Step } from '../../../store/operations.ts';
 import type { Lease, Queue, RangeResult, Store, WorkOptions } from '../../../store/types.ts';
 import { ALWAYS, type ClientBug } from '../bugs.ts';

@@ -61,7 +61,7 @@ export class ProgressChecker {
   /** The time since which each healthy worker has had a free slot. */
   #freeSince = new Map<ModelWorker, number>();
   /**
-   * For each snapshot, the number of jobs that may have been quarantined (see `queue/quarantine.ts`). Each such job can
+   * For each snapshot, the number of jobs that may have been quarantined (see `queue/worker/quarantine.ts`). Each such job can
    * keep one worker idle.
    */
   readonly #quarantineSamples: { readonly atMs: number; readonly jobCount: number }[] = [];

@@ -1,0 +1,64 @@
+/** Counts the jobs of a queue at one revision (Q11 in SPEC.md). It writes nothing, so it also serves monitoring. */
+
+import { get, getWithLimits } from '../../store/operations.ts';
+import type { Queue, RangeResult } from '../../store/types.ts';
+import type { CallScope } from '../call-scope.ts';
+import { parseOpenClaims } from '../layout/claims.ts';
+import { parseEntry, waitingSinceMs } from '../layout/entries.ts';
+import { PRIORITIES } from '../layout/keys.ts';
+import { parseDueMs } from '../layout/sort-keys.ts';
+import { readAndCountOldJobs } from '../migrations/old-jobs.ts';
+import type { JobLookup } from './lookup.ts';
+
+export interface QueueCounts extends Awaited<ReturnType<Queue<unknown>['status']>> {
+  readonly failed: number;
+  readonly workers: number;
+  /** How long the oldest claimable job has been ready, or null if there is none. */
+  readonly oldestReadyAgeMs: number | null;
+}
+
+/** `hasOldJobs` says whether some of the jobs are still in an old layout. */
+export async function countJobs(
+  scope: CallScope,
+  lookup: JobLookup,
+): Promise<{ readonly counts: QueueCounts; readonly hasOldJobs: boolean }> {
+  const { context, keys } = scope;
+  const waitingPrefixes = [...PRIORITIES.map((priority) => keys.lane(priority)), keys.delayed];
+  // A stored queue named `NAME/failed` has its dead letters and ids among this queue's dead letters.
+  const nestedPrefixes = [`${keys.failed}failed/`, `${keys.failed}ids/`];
+  const countedPrefixes = [...waitingPrefixes, keys.backlog, keys.wakeups, keys.failed, ...nestedPrefixes];
+  const { read, oldCounts } = await readAndCountOldJobs(scope, [
+    ...countedPrefixes.map((prefix) =>
+      getWithLimits({ prefix }, { limit: 1, keysOnly: !prefix.startsWith(keys.readyIndex) }),
+    ),
+    get({ prefix: keys.claims }),
+    getWithLimits(keys.registry, { keysOnly: true }),
+  ]);
+  const resultFor = (prefix: string): RangeResult => read[countedPrefixes.indexOf(prefix)] as RangeResult;
+  const [claims = [], registry = []] = read.slice(countedPrefixes.length).map(({ entries }) => entries);
+  const claimedJobs = await lookup.loadViews(
+    parseOpenClaims(claims).map(({ entry }) => entry),
+    true,
+  );
+  // A pending wake-up (a request to admit more jobs of a group) means that backlog jobs could be admitted, so they
+  // count as ready.
+  const readyPrefixes = resultFor(keys.backlog).count > 0 ? [...waitingPrefixes, keys.wakeups] : waitingPrefixes;
+  const nowMs = context.clock.wallMs();
+  const readySinceTimesMs = readyPrefixes
+    .flatMap((prefix) => resultFor(prefix).entries.map(parseEntry))
+    .concat(oldCounts?.heads ?? [])
+    .filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs)
+    .map(waitingSinceMs);
+  const counts = {
+    waiting: [...waitingPrefixes, keys.backlog].reduce(
+      (sum, prefix) => sum + resultFor(prefix).count,
+      oldCounts?.waiting ?? 0,
+    ),
+    running: claimedJobs.size + (oldCounts?.running ?? 0),
+    isPaused: registry.some(({ key }) => key === keys.paused),
+    failed: nestedPrefixes.reduce((rest, prefix) => rest - resultFor(prefix).count, resultFor(keys.failed).count),
+    workers: registry.filter(({ key }) => keys.isRegistration(key)).length,
+    oldestReadyAgeMs: readySinceTimesMs.length === 0 ? null : Math.max(0, nowMs - Math.min(...readySinceTimesMs)),
+  };
+  return { counts, hasOldJobs: oldCounts !== null };
+}

@@ -1,0 +1,205 @@
+/** The dead-letter list of a queue. A dead letter is the stored record of a failed job. */
+
+import { del, get, getWithLimits, type Operation } from '../../store/operations.ts';
+import type { BulkOptions, Entry } from '../../store/types.ts';
+import { abortError } from '../../support/deadline.ts';
+import { toMilliseconds } from '../../support/duration.ts';
+import { checkOptions } from '../../support/options.ts';
+import type { CallScope } from '../call-scope.ts';
+import { type Payload, parseObject, type StoredJobOptions } from '../layout/entries.ts';
+import { formatHandle, type Handle } from '../layout/handles.ts';
+import { prefixEnd } from '../layout/keys.ts';
+import { type QueuedJob, storeJobs } from '../layout/new-jobs.ts';
+import { chunk, compare, isUnchanged, packOperations, takeBatch, when } from '../layout/transactions.ts';
+import { migrateOldJobs } from '../migrations/old-jobs.ts';
+import type { Page } from './lookup.ts';
+
+/** Maximum jobs that one transaction reads or changes. */
+const BATCH_JOBS = 32;
+
+export interface FailedJob extends StoredJobOptions {
+  readonly value: unknown;
+  readonly trace?: Payload['trace'];
+  readonly error: string;
+  /** The error with its stack and its causes. */
+  readonly details?: string | undefined;
+  readonly attempts?: number | undefined;
+  /** Missing in old records. */
+  readonly failedMs?: number | undefined;
+}
+
+export interface ListedFailedJob extends FailedJob {
+  readonly id: string;
+  readonly handle: string;
+}
+
+type Action = 'retry' | 'discard';
+
+export class FailedJobs {
+  readonly #scope: CallScope;
+
+  constructor(scope: CallScope) {
+    this.#scope = scope;
+  }
+
+  async list(fromId: string, limit: number | undefined): Promise<readonly ListedFailedJob[]> {
+    const span = { from: this.#deadLetterKey(fromId), to: prefixEnd(this.#scope.keys.failed) };
+    const { entries } = await this.#scope.context.store.range(span, { limit });
+    return entries.filter((stored) => this.#belongsToQueue(stored)).map((stored) => this.#parse(stored));
+  }
+
+  /** A cursor is an id, followed by `#` and the suffix that distinguishes the dead letters with that id. */
+  async listPage(cursor: string, limit: number): Promise<Page<ListedFailedJob>> {
+    const [, id = cursor, suffix = ''] = /^(.*)#(.*)$/s.exec(cursor) ?? [];
+    const from = `${this.#deadLetterKey(id)}${suffix === '' ? '' : `#${suffix}`}`;
+    const { failed } = this.#scope.keys;
+    const { entries } = await this.#scope.context.store.range({ from, to: prefixEnd(failed) }, { limit: limit + 1 });
+    const ownEntries = entries.filter((stored) => this.#belongsToQueue(stored));
+    const next = ownEntries[limit];
+    return {
+      jobs: ownEntries.slice(0, limit).map((stored) => this.#parse(stored)),
+      next: next === undefined ? null : `${this.#parse(next).id}#${next.key.slice(failed.length).split('#')[1] ?? ''}`,
+    };
+  }
+
+  /** Returns the jobs with this id, newest first. */
+  async listById(id: string): Promise<ListedFailedJob[]> {
+    return (await this.#readById(id)).map((stored) => this.#parse(stored)).reverse();
+  }
+
+  /** Resolves with false if no such job has failed. */
+  async applyAction(action: Action, target: string | Handle): Promise<boolean> {
+    const deadLetters = typeof target === 'string' ? await this.#readById(target) : await this.#readByHandle(target);
+    let changedCount = 0;
+    for (const stored of deadLetters) changedCount += await this.#commit(action, [stored], undefined);
+    return changedCount > 0;
+  }
+
+  /**
+   * Applies the action to the jobs that had failed before the call, oldest first. Resolves with the number of jobs
+   * changed.
+   */
+  async applyActionToAll(action: Action, options: BulkOptions): Promise<number> {
+    const methodName = `${action}All`;
+    checkOptions(methodName, options, ['signal', 'timeout'], {
+      olderThan: (value, name) => void toMilliseconds(value as number, name),
+    });
+    const { store, clock } = this.#scope.context;
+    const { olderThan, signal } = options;
+    const cutoffMs =
+      olderThan === undefined
+        ? null
+        : clock.wallMs() - toMilliseconds(olderThan, `The option olderThan of ${methodName}`);
+    const isOldEnough = (stored: Entry): boolean =>
+      cutoffMs === null || (this.#parse(stored).failedMs ?? Number.POSITIVE_INFINITY) <= cutoffMs;
+    if (signal?.aborted) throw abortError(signal);
+    const { read } = await store.txn([], [getWithLimits({ prefix: this.#scope.keys.failed }, { keysOnly: true })], [], {
+      signal,
+    });
+    const listedEntries = read.flatMap(({ entries }) => entries).filter((stored) => this.#belongsToQueue(stored));
+    let changedCount = 0;
+    for (const batch of chunk(
+      listedEntries.sort((a, b) => a.revision - b.revision),
+      BATCH_JOBS,
+    )) {
+      if (signal?.aborted) throw abortError(signal);
+      const needsValues = action === 'retry' || cutoffMs !== null;
+      const currentEntries = needsValues ? await this.#readUnchanged(batch, signal) : batch;
+      for (const remaining = currentEntries.filter(isOldEnough); remaining.length > 0;) {
+        changedCount += await this.#commit(
+          action,
+          takeBatch(remaining, ({ key, bytes }) => 1.2 * bytes.length + 8 * key.length),
+          signal,
+        );
+      }
+    }
+    return changedCount;
+  }
+
+  /** Returns the dead letters with this id, oldest first. */
+  async #readById(id: string): Promise<Entry[]> {
+    const deadLetterKey = this.#deadLetterKey(id);
+    const { read } = await this.#scope.context.store.txn(
+      [],
+      [get(deadLetterKey), get({ prefix: `${deadLetterKey}#` })],
+    );
+    return read
+      .flatMap(({ entries }) => entries)
+      .filter((stored) => this.#belongsToQueue(stored))
+      .sort((a, b) => a.revision - b.revision);
+  }
+
+  async #readByHandle({ type, revision, path }: Handle): Promise<Entry[]> {
+    const { entry } = await this.#scope.context.store.get(`${this.#scope.keys.failed}${path}`);
+    return type === 'failed' && entry?.revision === revision && this.#belongsToQueue(entry) ? [entry] : [];
+  }
+
+  async #readUnchanged(listedEntries: readonly Entry[], signal: AbortSignal | undefined): Promise<Entry[]> {
+    const { read } = await this.#scope.context.store.txn(
+      [],
+      listedEntries.map(({ key }) => get(key)),
+      [],
+      { signal },
+    );
+    return read.flatMap(({ entries }, index) =>
+      entries.filter(({ revision }) => revision === listedEntries[index]?.revision),
+    );
+  }
+
+  /** Resolves with the number of jobs changed. Jobs that were modified concurrently are skipped. */
+  async #commit(action: Action, batch: readonly Entry[], signal: AbortSignal | undefined): Promise<number> {
+    const { store } = this.#scope.context;
+    const conditions = batch.map((stored) => isUnchanged(stored.key, stored));
+    const operations = batch.map(({ key }) => del(key));
+    if (action === 'discard') operations.push(...batch.map((stored) => this.#deleteDedupKey(stored)));
+    else {
+      const jobs = batch.map((stored) => this.#toNewJob(stored));
+      if (jobs.some(({ key }) => key !== undefined)) await migrateOldJobs(this.#scope);
+      operations.push(...storeJobs(this.#scope.sortKeys, jobs));
+    }
+    if ((await store.txn(conditions, packOperations(operations), [], { signal })).succeeded) return batch.length;
+    let changedCount = 0;
+    if (batch.length > 1) for (const stored of batch) changedCount += await this.#commit(action, [stored], signal);
+    return changedCount;
+  }
+
+  #toNewJob(stored: Entry): QueuedJob {
+    const { id, key, atOnce, priority, trace, value = null } = this.#parse(stored);
+    return {
+      keys: this.#scope.keys,
+      id,
+      key,
+      atOnce,
+      priority,
+      trace,
+      sortKey: this.#scope.sortKeys.create(0),
+      json: JSON.stringify(value),
+    };
+  }
+
+  /** Deletes the job's dedup key, unless it was written after the failure and so belongs to another job. */
+  #deleteDedupKey(stored: Entry): Operation {
+    const idKey = `${this.#scope.keys.idDedup}${this.#parseEncodedId(stored)}`;
+    return when([compare(idKey, 'mod', 'less', stored.revision)], [del(idKey)]);
+  }
+
+  #parseEncodedId({ key }: Entry): string {
+    return key.slice(this.#scope.keys.failed.length).replace(/#.*/, '');
+  }
+
+  #deadLetterKey(id: string): string {
+    return `${this.#scope.keys.failed}${encodeURIComponent(id)}`;
+  }
+
+  /** Whether the key belongs to this queue. The keys of a queue named `NAME/failed` would have the same prefix. */
+  #belongsToQueue({ key }: Entry): boolean {
+    return !key.includes('/', this.#scope.keys.failed.length);
+  }
+
+  #parse(stored: Entry): ListedFailedJob {
+    const id = decodeURIComponent(this.#parseEncodedId(stored));
+    const path = stored.key.slice(this.#scope.keys.failed.length);
+    const handle = formatHandle({ type: 'failed', revision: stored.revision, path });
+    return { value: undefined, error: '', ...parseObject<FailedJob>(stored), id, handle };
+  }
+}

@@ -1,0 +1,103 @@
+/**
+ * The keys of a queue. SORT_KEY is built in `sort-keys.ts`, and JOB and GROUP in `entries.ts`.
+ *
+ * Below `queues/NAME/.v3/`:
+ * - `data/JOB`: the payload, which only the job's steps rewrite. A job exists as long as this key does.
+ * - `index/LANE/SORT_KEY`: the entry of a ready job. There is one lane for each priority.
+ * - `later/delayed/SORT_KEY`: the entry of a job that waits for its due time.
+ * - `later/wakeups/SORT_KEY`: asks the scheduler to admit more jobs of a group.
+ * - `backlog/GROUP/SORT_KEY`: the entry of a job that waits for a slot of its group.
+ * - `backlogged/GROUP`: exists while that backlog may have entries. Every append rewrites this key, so its revision
+ *   acts as the backlog's version.
+ * - `moved/JOB`: the job's current sort key, if it differs from the original sort key that is part of JOB.
+ * - `errors/JOB`: the job's last error.
+ * - `claims/WORKER/LIST/`: entries that a worker has claimed (`claims.ts`). They outlive the worker's lease.
+ * - `rounds/WORKER`: the sequence number of the worker's last transaction, attached to its lease.
+ * - `permits/PERIOD/LEASE~PERIOD+LIFETIME`: the permits of the rate limit with that period.
+ *
+ * Below `queues/NAME/`:
+ * - `workers.v3/WORKER`: a worker's registration, attached to its lease. Its subkeys notify the worker of cancelled
+ *   jobs.
+ * - `workers/paused`: exists while no job may be claimed.
+ * - `turns/GROUP`: the number of the group's slots that are in use (`groups.ts`).
+ * - `failed/ID`: a dead-lettered job. `failed/ID#NUMBER`: a further dead letter with the same id.
+ * - `ids/ID` and `adds/NUMBER`: dedup keys for `add`, attached to leases.
+ */
+import type { Priority, Span } from '../../store/types.ts';
+
+/** The priorities, from highest to lowest. */
+export const PRIORITIES: readonly Priority[] = ['high', 'normal', 'low'];
+
+/** The key prefixes of one queue. Each prefix ends with a slash. */
+export class QueueKeys {
+  readonly name: string;
+  readonly root: string;
+  readonly payloads: string;
+  readonly readyIndex: string;
+  readonly schedulerInbox: string;
+  readonly delayed: string;
+  readonly wakeups: string;
+  readonly backlog: string;
+  readonly backlogMarkers: string;
+  readonly newSortKeys: string;
+  readonly errors: string;
+  readonly claims: string;
+  /** The prefix of the workers' transaction sequence numbers. */
+  readonly rounds: string;
+  readonly workers: string;
+  readonly paused: string;
+  readonly slots: string;
+  readonly failed: string;
+  readonly idDedup: string;
+  readonly requestDedup: string;
+
+  constructor(name: string) {
+    this.name = name;
+    // The name is encoded, so that the keys of a queue named `a/b` do not fall under the prefix of queue `a`.
+    const queuePrefix = `queues/${encodeURIComponent(name)}/`;
+    const root = `${queuePrefix}.v3/`;
+    this.root = root;
+    this.payloads = `${root}data/`;
+    this.readyIndex = `${root}index/`;
+    this.schedulerInbox = `${root}later/`;
+    this.delayed = `${this.schedulerInbox}delayed/`;
+    this.wakeups = `${this.schedulerInbox}wakeups/`;
+    this.backlog = `${root}backlog/`;
+    this.backlogMarkers = `${root}backlogged/`;
+    this.newSortKeys = `${root}moved/`;
+    this.errors = `${root}errors/`;
+    this.claims = `${root}claims/`;
+    this.rounds = `${root}rounds/`;
+    this.workers = `${queuePrefix}workers.v3/`;
+    this.paused = `${queuePrefix}workers/paused`;
+    this.slots = `${queuePrefix}turns/`;
+    this.requestDedup = `${queuePrefix}adds/`;
+    // These two prefixes are stored with a name that is not encoded.
+    this.failed = `queues/${name}/failed/`;
+    this.idDedup = `queues/${name}/ids/`;
+  }
+
+  /** The prefixes of all keys of this queue. */
+  get prefixes(): readonly string[] {
+    return [this.root, this.workers, this.slots, this.requestDedup, this.failed, this.idDedup];
+  }
+
+  /** One range for the workers' keys and for `paused`, which sorts after them. */
+  get registry(): Span {
+    return { from: this.workers, to: `${this.paused}\0` };
+  }
+
+  /** Whether a key in `registry` is a worker's registration. */
+  isRegistration(key: string): boolean {
+    return key.startsWith(this.workers) && !key.includes('/', this.workers.length);
+  }
+
+  lane(priority: Priority = 'normal'): string {
+    return `${this.readyIndex}${priority}/`;
+  }
+}
+
+/** Returns the exclusive end of the key range under `prefix`, which must end with a slash. */
+export function prefixEnd(prefix: string): string {
+  return `${prefix.slice(0, -1)}0`;
+}

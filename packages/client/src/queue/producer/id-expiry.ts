@@ -1,0 +1,61 @@
+/**
+ * Expires the dedup keys of job ids by the producers' clocks. Their leases are not enough: each new leader renews all
+ * leases, so a lease of a day never ends in a cluster that is deployed daily.
+ */
+import type { RecipeContext } from '../../recipes/shared/context.ts';
+import { del } from '../../store/operations.ts';
+import type { BasicStore, Entry, RequestOptions } from '../../store/types.ts';
+import type { Clock } from '../../support/clock.ts';
+import { prefixEnd, type QueueKeys } from '../layout/keys.ts';
+import { parseTimestamp } from '../layout/sort-keys.ts';
+import { chunk, isUnchanged, packOperations, when } from '../layout/transactions.ts';
+import { isOldSortKey } from '../migrations/old-keys.ts';
+
+/** A day, and an hour for sharing a lease and for the skew of clocks. */
+export const ID_LIFETIME_MS = 25 * 3_600_000;
+/** A sweep reads twice as many ids as were added since the last one, so it keeps up. */
+const ADDS_PER_SWEEP = 500;
+const SWEEP_SIZE = 2 * ADDS_PER_SWEEP;
+const DELETES_PER_TXN = 100;
+
+/** A dedup key holds its job's sort key. */
+export function isExpiredId({ text }: Entry, clock: Clock): boolean {
+  const timestampMs = parseTimestamp(text);
+  return timestampMs > 0 && !isOldSortKey(text) && timestampMs + ID_LIFETIME_MS < clock.wallMs();
+}
+
+export async function deleteIfUnchanged(
+  store: BasicStore,
+  entries: readonly Entry[],
+  options: RequestOptions,
+): Promise<void> {
+  const deletions = entries.map((entry) => when([isUnchanged(entry.key, entry)], [del(entry.key)]));
+  for (const part of chunk(deletions, DELETES_PER_TXN)) await store.txn([], packOperations(part), [], options);
+}
+
+/**
+ * Deletes expired ids that nobody uses again, at a constant cost per add. It sweeps by chance instead of by a count, so
+ * that short-lived producers do their share.
+ */
+export function sweepIdsSometimes(context: RecipeContext, keys: QueueKeys, idKey: string | null): void {
+  if (idKey === null || context.clock.random() * ADDS_PER_SWEEP >= 1) return;
+  sweep(context, keys.idDedup, idKey).catch(() => undefined);
+}
+
+/** Starts at the new id and wraps around, which reaches the old ones whether ids are random or ascending. */
+async function sweep(
+  { store, clock, closeSignal: signal }: RecipeContext,
+  prefix: string,
+  idKey: string,
+): Promise<void> {
+  for (const span of [
+    { from: idKey, to: prefixEnd(prefix) },
+    { from: prefix, to: idKey },
+  ]) {
+    const { entries, more } = await store.range(span, { limit: SWEEP_SIZE, signal });
+    // Deeper keys belong to a queue named `NAME/ids`.
+    const expired = entries.filter((entry) => !entry.key.includes('/', prefix.length) && isExpiredId(entry, clock));
+    await deleteIfUnchanged(store, expired, { signal });
+    if (more) return;
+  }
+}
