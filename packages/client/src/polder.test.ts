@@ -45,3 +45,21 @@ it('reports whether a request without a response may have had an effect', async 
   await new Promise((resolve) => server.close(resolve));
   expect(await failureOf(write())).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });
 });
+
+it('sends neither the request nor credentials until the member has confirmed the cluster', async () => {
+  const requests: unknown[] = [];
+  let status = 503;
+  await using server = createServer(({ url, headers, socket }, response) => {
+    requests.push([url, headers.authorization]);
+    if (status === 0) socket.destroy();
+    else response.writeHead(status, { connection: 'close' }).end('{"code":14,"message":"the reason"}');
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const foreignMember = new PolderMember(url, { clusterId: 31n, user: { name: 'ann', password: 'secret' } });
+  const write = () => foreignMember.sendRegisterRequest('write', { key: 'a', value: '2' }, TIMEOUT_MS);
+  expect(await write()).toMatchObject({ type: 'refused', refusal: { outcome: 'notApplied', message: 'the reason' } });
+  status = 0;
+  expect(await failureOf(write())).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });
+  expect(requests).toEqual(Array(2).fill(['/v3/auth/status?polder-cluster-id=1f', undefined]));
+});

@@ -57,5 +57,10 @@ async function isLoginRejected(flags: ClusterFlags): Promise<boolean | null> {
 }
 
 export function clientCredentials(url: string) {
-  return { tls: credentialsFor(url), user: currentUser() ?? undefined, clusterId: clusterIdFor(url) };
+  return { ...anonymousCredentials(url), user: currentUser() ?? undefined };
+}
+
+/** Every client needs these options, or it could reach another cluster that has taken the port. */
+export function anonymousCredentials(url: string) {
+  return { tls: credentialsFor(url), clusterId: clusterIdFor(url) };
 }

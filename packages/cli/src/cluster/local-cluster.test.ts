@@ -1,10 +1,14 @@
+import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
+import { join } from 'node:path';
 import { type Member, startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { Visitor } from '../lab/live/visitor.ts';
 import { runProgram } from '../program.ts';
 import { CLUSTER_FILE_VERSION, writeClusterFile } from './cluster-file.ts';
+import { locateCluster } from './locate.ts';
 
 let directory: string;
 let clientPort: number;
@@ -100,6 +104,8 @@ test.each([
   ['get', 'key'],
   ['put', 'key', 'mine'],
   ['del', 'key'],
+  ['write', 'key', 'mine'],
+  ['read', 'key'],
 ])('%s refuses another cluster that has taken the ports of the directory', async (...args) => {
   await using member = await startSingleMember('other');
   await member.put('key', 'theirs');
@@ -108,4 +114,33 @@ test.each([
   expect(out).toBe('');
   expect(progress).toMatch(/another cluster|not running/);
   expect(await member.get('key')).toMatchObject({ version: 1 });
+});
+
+test('status and snapshot save do not take another cluster for that of the directory', async () => {
+  await using _member = await startSingleMember('other');
+  const status = await run('status', '--json', '--data', directory);
+  expect(status).toMatchObject({ code: 3, progress: expect.stringContaining('another cluster') });
+  expect(JSON.parse(status.out).members).toMatchObject([{ state: 'failed', role: null }]);
+  const file = join(directory, 'backup');
+  const { progress } = await run('snapshot', 'save', file, '--member', 'm1', '--data', directory);
+  expect(progress).toContain('another cluster');
+  expect(existsSync(file)).toBe(false);
+});
+
+test('the lab does not reach another cluster that has taken the ports of the directory', async () => {
+  await using member = await startSingleMember('other');
+  const visitor = new Visitor(locateCluster({ data: directory }), { headers: {} });
+  expect((await visitor.createMemberClient(`${member.clientUrl}`).fetch('/polder/status')).status).toBe(503);
+  const client = visitor.createEtcdClient();
+  await expect(client.call('read', 'memberList', {}).finally(() => client.close())).rejects.toThrow('another cluster');
+});
+
+test('a member without a leader confirms its cluster at once', async () => {
+  const members = [
+    { name: 'm1', id: 1, peerPort: await freePort(), clientPort },
+    { name: 'm2', id: 2, peerPort: await freePort() },
+  ];
+  await using _member = await startMember({ cluster: 'test', name: 'm1', members, dataDirectory: null });
+  const { out } = await run('status', '--json', '--data', directory, '--timeout-ms', '1500');
+  expect(JSON.parse(out).members).toMatchObject([{ state: 'partitioned' }]);
 });

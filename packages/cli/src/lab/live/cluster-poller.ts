@@ -1,7 +1,7 @@
 /** Polls the members' status while at least one browser page is subscribed. */
 import { PolderMember } from '@polder/client/polder';
 import type { LiveState } from '@polder/lab/live-api.d.ts';
-import { credentialsFor } from '../../cluster/credentials.ts';
+import { anonymousCredentials } from '../../cluster/clients.ts';
 import type { LocatedCluster } from '../../cluster/locate.ts';
 import { isFaultInjectionOff, type MemberStatus } from '../../cluster/member-http.ts';
 import { MemberDiscovery } from './discovery.ts';
@@ -145,5 +145,5 @@ async function isFaultInjectionEnabled(url: string): Promise<boolean> {
 }
 
 function anonymousClientFor(url: string): PolderMember {
-  return new PolderMember(url, { tls: credentialsFor(url) });
+  return new PolderMember(url, anonymousCredentials(url));
 }

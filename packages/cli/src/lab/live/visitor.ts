@@ -6,7 +6,7 @@ import type { IncomingMessage } from 'node:http';
 import type { User } from '@polder/client';
 import { EtcdClient } from '@polder/client/etcd';
 import { PolderMember } from '@polder/client/polder';
-import { credentialsFor } from '../../cluster/credentials.ts';
+import { anonymousCredentials } from '../../cluster/clients.ts';
 import type { LocatedCluster } from '../../cluster/locate.ts';
 import { STATUS_TIMEOUT_MS } from '../../cluster/member-http.ts';
 
@@ -56,12 +56,12 @@ export class Visitor {
   }
 
   createMemberClient(url: string): PolderMember {
-    return new PolderMember(url, { tls: credentialsFor(url), user: this.#user });
+    return new PolderMember(url, { ...anonymousCredentials(url), user: this.#user });
   }
 
   createEtcdClient(): EtcdClient {
     const urls = this.#members.map(({ url }) => url);
-    return new EtcdClient(urls, { tls: credentialsFor(urls[0] ?? ''), user: this.#user, waitForReady: false });
+    return new EtcdClient(urls, { ...anonymousCredentials(urls[0] ?? ''), user: this.#user, waitForReady: false });
   }
 }
 

@@ -235,7 +235,7 @@ function toGatewayPath(method: string): string {
 }
 
 /** Parses a gateway error. Returns null if the body has another format, such as a proxy's error page. */
-function parseErrorBody(text: string): GrpcError | null {
+export function parseErrorBody(text: string): GrpcError | null {
   try {
     const { code, message } = JSON.parse(text) as { readonly code?: unknown; readonly message?: unknown };
     return typeof code === 'number' ? new GrpcError(code, String(message)) : null;
