@@ -92,13 +92,13 @@ test('without a leader, a write is retried, then fails definitively with a hint 
   alwaysFailWith(NO_LEADER);
   expect(await runOperation('write')).toBe('fail');
   expect(requestCount).toBeGreaterThan(1);
-  const message = expect.stringMatching(/^No leader, so nothing was written. More than half/) as string;
+  const message = expect.stringMatching(/no leader, so nothing was written. More than half/) as string;
   await expect(runCommand('write', url)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });
 });
 
 test('reports one member’s rejection rather than another member’s connection failure', async () => {
   alwaysFailWith(NO_LEADER);
-  const message = expect.stringMatching(/^No leader/) as string;
+  const message = expect.stringMatching(/no leader/) as string;
   await expect(runCommand('write', url, unreachableUrl)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });
 });
 

@@ -61,13 +61,13 @@ export async function callCluster<Name extends EtcdMethod>(
 export function asCommandError(type: 'read' | 'write', error: ClientError): CommandError {
   const { code, outcome } = error;
   const text = serverMessage(error);
-  const problem = code === 'NoLeader' ? 'No leader' : code === 'Timeout' ? 'The request timed out' : text;
+  // `NoLeader` also stands for other refusals that make a client fail over, so only the member's reason tells the cause.
+  const problem = code === 'Timeout' ? 'The request timed out' : text.replace(/\.$/, '');
   if (outcome === 'unknown' && code !== 'NoSpace') {
     const advice = 'The write may have been applied, or may be applied later. Read the key before retrying.';
     return new CommandError(ExitCode.unknown, `${problem}. ${advice}`, { cause: error });
   }
-  // A member refuses other machines like one without a leader, so that clients fail over.
-  if ((code !== 'NoLeader' && code !== 'Timeout') || text.includes('serving other machines')) {
+  if (code !== 'NoLeader' && code !== 'Timeout') {
     return new CommandError(ExitCode.failure, ADVICE.get(text) ?? text, { cause: error });
   }
   const consequence = type === 'write' ? ', so nothing was written' : '';
