@@ -88,12 +88,36 @@ export async function fetchStatus(
   signal = AbortSignal.timeout(STATUS_TIMEOUT_MS),
   asUser = false,
 ): Promise<MemberStatus | null> {
+  return (await requestStatus(url, signal, asUser)).status;
+}
+
+export interface StatusReply {
+  readonly status: MemberStatus | null;
+  /** The member's reason, if it has refused the request. */
+  readonly whyRefused?: string;
+  /** Why there was no response. */
+  readonly whyUnreachable?: string;
+}
+
+/** Like `fetchStatus`, but also tells why there is no status. */
+export async function requestStatus(url: string, signal: AbortSignal, asUser = false): Promise<StatusReply> {
   try {
     const response = await createMemberClient(url).fetch('/polder/status', { signal, asUser });
-    if (!response.ok) return null;
-    return parseStatus(await response.text());
+    const body = await response.text();
+    if (response.ok) return { status: parseStatus(body) };
+    return { status: null, whyRefused: parseRefusal(body) ?? `${response.status} ${body.trim()}` };
+  } catch (error) {
+    return { status: null, whyUnreachable: messageOf(error) };
+  }
+}
+
+/** Returns the message of a member's error body, or undefined for any other body. */
+function parseRefusal(body: string): string | undefined {
+  try {
+    const { message } = JSON.parse(body).error;
+    return typeof message === 'string' ? message : undefined;
   } catch {
-    return null;
+    return undefined;
   }
 }
 
@@ -109,14 +133,8 @@ export async function canReadAllData(url: string): Promise<boolean> {
 
 /** Retries a failed status request, and returns the reason for the failure. */
 export async function explainStatusFailure(url: string): Promise<string> {
-  try {
-    const response = await createMemberClient(url).fetch('/polder/status', {
-      signal: AbortSignal.timeout(STATUS_TIMEOUT_MS),
-    });
-    return response.ok ? 'too slow' : `${response.status} ${(await response.text()).trim()}`;
-  } catch (error) {
-    return messageOf(error);
-  }
+  const { whyRefused, whyUnreachable } = await requestStatus(url, AbortSignal.timeout(STATUS_TIMEOUT_MS));
+  return whyRefused ?? whyUnreachable ?? 'too slow';
 }
 
 export function parseStatus(body: string): MemberStatus | null {

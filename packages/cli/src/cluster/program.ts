@@ -25,6 +25,7 @@ States:
   partitioned  cannot reach a majority, so it cannot accept writes
   joining      waits to be added to the cluster
   unreachable  does not answer: stopped, paused or cut off ("failed" in the JSON)
+  refusing     answers, but not to this command ("failed" in the JSON, with "whyRefused")
   no space     rejects writes until there is space ("healthy" in the JSON, with "whyNoSpace")
   corrupt      has a CORRUPT alarm ("healthy" in the JSON, with "whyCorrupt")
   stalled      its disk does not respond ("healthy" in the JSON, with "isDiskStalled")

@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { collectStatus, formatStatusJson, formatStatusTable } from '../commands/status.ts';
 import { sendMembershipRequest } from '../member/membership-call.ts';
 import { saveSnapshot } from '../snapshot/save.ts';
 import type { Terminal } from '../terminal.ts';
@@ -19,16 +20,18 @@ const SILENT_TERMINAL: Terminal = {
 
 let member: Server;
 let cannedResponse: { status: number; body: unknown };
+let statusResponse: typeof cannedResponse;
 let requestedPaths: string[];
 let directory: string;
 let cluster: LocatedCluster;
 
 beforeEach(async () => {
   requestedPaths = [];
+  statusResponse = { status: 200, body: STATUS };
   directory = temporaryDirectory();
   member = createServer((request, response) => {
     request.resume();
-    const { status, body } = request.url === '/polder/status' ? { status: 200, body: STATUS } : cannedResponse;
+    const { status, body } = request.url === '/polder/status' ? statusResponse : cannedResponse;
     requestedPaths.push(request.url ?? '');
     response.writeHead(status, { connection: 'close' }).end(JSON.stringify(body));
   });
@@ -63,4 +66,13 @@ test('rejects a membership change if there is no leader, and explains that a maj
       /^No leader, so nothing was changed\. More than half of the members must be running/,
     ),
   });
+});
+
+test('the status shows the reason of a member that refuses it', async () => {
+  statusResponse = { status: 503, body: { error: { code: 'Starting', message: 'only for this machine' } } };
+  const { rows } = await collectStatus(cluster);
+  expect(formatStatusTable(rows)).toMatch(/ refusing .*\n.* refuses: only for this machine$/);
+  expect(JSON.parse(formatStatusJson(rows)).members).toMatchObject([
+    { state: 'failed', condition: 'refusing', whyRefused: 'only for this machine' },
+  ]);
 });

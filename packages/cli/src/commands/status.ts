@@ -1,5 +1,5 @@
 import type { LocatedCluster } from '../cluster/locate.ts';
-import { fetchStatus, isMember, type MemberStatus, type RelayedPeer } from '../cluster/member-http.ts';
+import { isMember, type MemberStatus, type RelayedPeer, requestStatus } from '../cluster/member-http.ts';
 import { findVoters, probeMembers, UNTIL_QUORUM } from '../cluster/probe.ts';
 import { formatTable } from '../terminal.ts';
 import { escapeSingleLine } from '../visible-text.ts';
@@ -9,7 +9,7 @@ import { escapeSingleLine } from '../visible-text.ts';
  * - `healthy`: it responds and reaches a majority, itself included.
  * - `partitioned`: it responds but reaches no majority, so it cannot serve writes or linearizable reads.
  * - `joining`: it is waiting to be added to the cluster.
- * - `failed`: it does not respond, because it is dead, paused or unreachable.
+ * - `failed`: it tells no status, because it is dead, paused or unreachable, or refuses the request.
  */
 export type MemberState = 'healthy' | 'partitioned' | 'joining' | 'failed';
 
@@ -30,6 +30,8 @@ export interface StatusRow {
   readonly peersRelayed: readonly RelayedPeer[];
   readonly clientUrl: string;
   readonly pid: number | null;
+  /** The member's reason for refusing to tell its status, or null. */
+  readonly whyRefused: string | null;
   /** Details of the member's out-of-space condition. Null if it has space or is unreachable. */
   readonly whyNoSpace: string | null;
   /** The reason for the member's CORRUPT alarm. Null if it has no such alarm or is unreachable. */
@@ -52,9 +54,17 @@ export interface StatusRow {
 }
 
 export async function collectStatus(cluster: LocatedCluster) {
-  const { responses, timeoutReason } = await probeMembers(cluster, fetchStatus, UNTIL_QUORUM);
+  const refusals = new Map<string, string | undefined>();
+  const request = async (url: string, signal: AbortSignal): Promise<MemberStatus | null> => {
+    const { status, whyRefused } = await requestStatus(url, signal);
+    refusals.set(url, whyRefused);
+    return status;
+  };
+  const { responses, timeoutReason } = await probeMembers(cluster, request, UNTIL_QUORUM);
   const voters = findVoters(responses);
-  const rows = cluster.members.map((member, index) => toStatusRow(member, responses[index] ?? null, voters));
+  const rows = cluster.members.map((member, index) =>
+    toStatusRow(member, responses[index] ?? null, voters, refusals.get(member.url)),
+  );
   return { rows, timeoutReason };
 }
 
@@ -62,6 +72,7 @@ export function toStatusRow(
   member: LocatedCluster['members'][number],
   status: MemberStatus | null,
   voters: ReadonlySet<string>,
+  whyRefused: string | null = null,
 ): StatusRow {
   if (status === null) {
     const unknownFields = { role: null, term: null, commit: null, applied: null, lastIndex: null, keys: null };
@@ -73,6 +84,7 @@ export function toStatusRow(
       peersRelayed: [],
       clientUrl: member.url,
       pid: member.pid,
+      whyRefused,
       whyNoSpace: null,
       whyCorrupt: null,
       whyWaiting: null,
@@ -101,6 +113,7 @@ export function toStatusRow(
     peersRelayed: status.peersRelayed,
     clientUrl: member.url,
     pid: status.pid,
+    whyRefused: null,
     whyNoSpace: status.whyNoSpace,
     whyCorrupt: status.whyCorrupt,
     whyWaiting: status.whyWaiting,
@@ -169,7 +182,10 @@ export function formatStatusTable(rows: readonly StatusRow[]): string {
     ({ name }) =>
       `${name} cannot serve: it has no link and no tunnel to the leader. Check the network, the versions and --tunnels`,
   );
-  const notes = [...alarms, ...fullRegisters, ...slow, ...brokenLinks, ...leaderless];
+  const refusals = rows.flatMap(({ name, whyRefused }) =>
+    whyRefused === null ? [] : [`${name} refuses: ${whyRefused}`],
+  );
+  const notes = [...refusals, ...alarms, ...fullRegisters, ...slow, ...brokenLinks, ...leaderless];
   return [table, ...notes.map((line) => escapeSingleLine(line))].join('\n');
 }
 
@@ -184,7 +200,7 @@ function findCutOffFromLeader(rows: readonly StatusRow[]): StatusRow[] {
 /** Refines `state`, whose values are a public API and must not change. */
 function describeCondition(row: StatusRow, rows: readonly StatusRow[]): string {
   const { state, applied, hasLeader, whyNoSpace, whyCorrupt, whySlow, isDiskStalled } = row;
-  if (state === 'failed') return 'unreachable';
+  if (state === 'failed') return row.whyRefused === null ? 'unreachable' : 'refusing';
   if (state !== 'healthy') return state;
   if (whyCorrupt !== null) return 'corrupt';
   // Lack of space is checked first, because a write that waits for free space also looks like a stalled disk.
