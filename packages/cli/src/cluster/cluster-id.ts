@@ -1,5 +1,5 @@
 /** The id of the cluster that this command is meant for. It is global, like the credentials. */
-import { hash } from 'node:crypto';
+import { hashTo64Bits } from '@polder/client/internal/grpc/etcd-ids';
 import { type ClusterFile, clientUrl } from './cluster-file.ts';
 
 let expectedFile: ClusterFile | null = null;
@@ -13,5 +13,5 @@ export function expectCluster(file: ClusterFile | null): void {
 export function clusterIdFor(url: string): bigint | undefined {
   const file = expectedFile;
   if (file?.members.some((member) => clientUrl(file, member) === url) !== true) return undefined;
-  return hash('sha256', file.cluster, 'buffer').readBigUInt64BE();
+  return hashTo64Bits(file.cluster);
 }

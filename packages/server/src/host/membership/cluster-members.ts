@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hashTo64Bits } from '@polder/client/internal/grpc/etcd-ids';
 import { shellQuote } from '@polder/client/internal/membership';
 import { type Configuration, type ConfiguredMember, defined, isUnclaimed, PolderError } from '@polder/core/internal';
 import { OperationError } from '../../base/errors.ts';
@@ -387,9 +387,4 @@ export function hostAndPort(host: string, port: number): string {
 /** Derives etcd's 64-bit member id. It hashes the internal id rather than the name, because names can be reused. */
 export function memberId64(cluster: string, id: number): bigint {
   return hashTo64Bits(`${cluster}/${id}`);
-}
-
-/** Hashes a string to a 64-bit id. */
-export function hashTo64Bits(text: string): bigint {
-  return createHash('sha256').update(text).digest().readBigUInt64BE();
 }
