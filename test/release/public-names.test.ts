@@ -1,8 +1,8 @@
 /** A name is public only if a user's page shows it, or if the signature of such a name needs it. Reads the build. */
-import { globSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { globSync } from 'node:fs';
+import { join } from 'node:path';
+import { listExports, parse } from '@polder/test-support/declarations';
 import { listRepositoryPaths, readRepoFile, root } from '@polder/test-support/tree';
-import { parseSync } from 'rolldown/utils';
 import { expect, test } from 'vitest';
 
 const PACKAGES = ['core', 'resilience', 'client', 'server', 'testing'];
@@ -11,7 +11,6 @@ const USER_PAGE =
   /^(README\.md|docs\/(?!internals\/).*\.md|packages\/[^/]+\/README\.md|packages\/core\/src\/.*README\.md)$/;
 
 const listWords = (text: string): string[] => text.match(/\w+/g) ?? [];
-const parse = (path: string) => parseSync(path, readFileSync(path, 'utf8'));
 
 /** Returns the words in the code of the users' pages, and those that the examples import. */
 function listShownWords(): string[] {
@@ -42,15 +41,6 @@ function readSignatures(): Map<string, string[]> {
     }
   }
   return signatures;
-}
-
-function listExports(path: string): string[] {
-  return parse(path)
-    .module.staticExports.flatMap(({ entries }) => entries)
-    .flatMap(
-      ({ exportName, moduleRequest }) =>
-        exportName.name ?? listExports(join(dirname(path), `${moduleRequest?.value}`.replace(/\.[jt]s$/, '.d.ts'))),
-    );
 }
 
 const publicNames = PACKAGES.flatMap((name) => {

@@ -1,6 +1,6 @@
 /** Passes an unknown option to every public function and method that the build's declarations give options. */
-import { globSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { globSync } from 'node:fs';
+import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { connect } from '@polder/client';
 import { balancer } from '@polder/client/balancer';
@@ -10,9 +10,9 @@ import { startCluster, startMember, startReplicated } from '@polder/server';
 import { replicatedSqlite } from '@polder/server/sqlite';
 import { drizzle } from '@polder/server/sqlite/drizzle';
 import { kysely } from '@polder/server/sqlite/kysely';
+import { listExports, parse } from '@polder/test-support/declarations';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { readRepoFile, root } from '@polder/test-support/tree';
-import { parseSync } from 'rolldown/utils';
 import { afterAll, expect, test } from 'vitest';
 
 const UNKNOWN = 'colour';
@@ -27,17 +27,6 @@ const EXCEPTIONS = [
   [/^RegisterStore\.(?!constructor)/, 'The last argument is a callback of express-session.'],
   [/^(optionsToRejoin|Cluster\.start)$/, 'The options are those of a start, which checks them.'],
 ];
-
-const parse = (path) => parseSync(path, readFileSync(path, 'utf8'));
-
-function listExports(path) {
-  return parse(path)
-    .module.staticExports.flatMap(({ entries }) => entries)
-    .flatMap(
-      ({ exportName, moduleRequest }) =>
-        exportName.name ?? listExports(join(dirname(path), moduleRequest.value.replace(/\.[jt]s$/, '.d.ts'))),
-    );
-}
 
 /** Returns the functions, constructors and methods that an entry point of the package exports. */
 function listCalls(name) {
