@@ -1,7 +1,7 @@
 /** The views of the queue dashboard: all queues, one queue with a list of its jobs, or an error. */
 import type { InspectedJob, ListedJob, QueueCounts } from '../queue/control/control.ts';
 import type { Page } from '../queue/control/lookup.ts';
-import type { FinishedStep } from '../store/types.ts';
+import type { FailedChild, FinishedStep, OpenWait } from '../store/types.ts';
 import type { CountedQueue } from './catalogue.ts';
 import { type Html, html } from './document.ts';
 
@@ -69,6 +69,7 @@ const EXPIRY_AGES = { '1h': '1 hour', '1d': '1 day', '7d': '7 days', '30d': '30 
 /** Maximum characters shown of a value or a progress report. Errors are shown in full. */
 const MAX_SHOWN_CHARS = 10_000;
 const MAX_PREVIEW_CHARS = 200;
+const MAX_SHOWN_CHILDREN = 5;
 
 export function buildUrl(
   { queue, list, from, job }: Pick<Route, 'queue' | 'list'> & Partial<Route>,
@@ -135,7 +136,7 @@ export function renderQueue(state: QueueState): Html {
   return html`<a href="?">All queues</a>
 <div id="counts" data-live>
 <div class="row head"><h1><bdi>${route.queue}</bdi></h1>${isEditable && pauseButton}</div>
-<p class="lead">${renderHealth(counts)}</p>
+<p class="lead">${renderHealth(counts)}</p>${renderSuspensions(counts)}
 <nav class="lists" aria-label="Jobs">${LIST_NAMES.map(tab)}</nav>
 </div>
 ${note !== undefined && html`<p class="note ${outcome.name.startsWith('no-') && 'ask'}" role="status">${note}</p>`}
@@ -154,12 +155,32 @@ function renderHealth({ isPaused, workers, oldestReadyAgeMs }: QueueCounts): Htm
   return html`${pluralize(workers, 'worker')} ${workers === 1 ? 'runs' : 'run'}. ${waitText}`;
 }
 
+function renderSuspensions({ waits, failedChildren = [] }: QueueCounts): Html | false {
+  if (waits === undefined && failedChildren.length === 0) return false;
+  const reasons = { sleep: 'a time', receive: 'a message', fanOut: 'children' };
+  const sentences = Object.entries(reasons).flatMap(([type, reason]) => {
+    const count = waits?.[type as OpenWait['type']] ?? 0;
+    return count === 0 ? [] : `${pluralize(count, 'job')} ${count === 1 ? 'waits' : 'wait'} for ${reason}. `;
+  });
+  return html`<p>${sentences}${renderFailedChildren(failedChildren)}</p>`;
+}
+
+function renderFailedChildren(children: readonly FailedChild[]): Html | false {
+  const links = children.slice(0, MAX_SHOWN_CHILDREN).map(({ queue, id }, index) => {
+    return html`${index > 0 && ', '}<a href="${buildUrl({ queue, list: 'failed', job: id })}"><bdi>${id}</bdi></a> in <bdi>${queue}</bdi>`;
+  });
+  const rest = children.length > MAX_SHOWN_CHILDREN && ', and more';
+  return (
+    children.length > 0 && html`<span class="bad">Failed children, which hold up their parents:</span> ${links}${rest}.`
+  );
+}
+
 function renderList({ route, counts, jobs: listing, isEditable }: QueueState): Html {
   const items = renderItems(listing, isEditable ? route : null);
   const renderOr = (emptyText: string): Html =>
     items.length === 0 ? html`<p class="end quiet">${emptyText}</p>` : html`<ol>${items}</ol>`;
   if (listing.list === 'found')
-    return renderOr('No waiting, running or failed job has this id. Completed jobs are not stored.');
+    return renderOr('No waiting, running or failed job has this id. Completed jobs are stored only with keepResult.');
   const { list, next } = listing;
   if (route.from !== '') return html`${renderOr('This page has no jobs left.')}${renderPagination(route, next)}`;
   // The counts and the jobs are read at different revisions. The next refresh reconciles them.
@@ -224,17 +245,30 @@ function renderFoundJob(job: InspectedJob, route: Route | null): Html {
   switch (job.state) {
     case 'waiting':
     case 'delayed':
-      return renderWaitingJob({ ...job, dueMs: job.dueMs ?? Date.now() }, route);
+      return renderWaitingJob({ ...job, dueMs: job.dueMs ?? Number.POSITIVE_INFINITY }, route);
     case 'running':
       return renderRunningJob(job);
     case 'failed':
       return renderFailedJob({ ...job, error: job.error ?? '', attempts: job.attempt || undefined }, route);
+    case 'done':
+      return renderCompletedJob(job);
   }
 }
 
+function renderCompletedJob(job: InspectedJob): Html {
+  const facts = [renderPastTime(job.finishedMs, (elapsed, date) => `completed ${elapsed} ago, at ${date}`)];
+  const result = truncate(JSON.stringify(job.result) ?? 'none', MAX_SHOWN_CHARS);
+  const steps = job.steps?.length === 0 ? undefined : job.steps;
+  return renderJob({ ...job, steps }, facts, html`<p class="more">Result: <code>${result}</code></p>`, null);
+}
+
 function renderWaitingJob(job: ListedJob<'waiting'>, route: Route | null): Html {
+  // The waits of a suspended job have their own times.
+  const isSuspended = job.waits !== undefined && job.dueMs > Date.now();
   const facts = [
-    renderTime(job.dueMs, (elapsed) => (job.dueMs > Date.now() ? `due in ${elapsed}` : `has waited ${elapsed}`)),
+    isSuspended
+      ? 'suspended'
+      : renderTime(job.dueMs, (elapsed) => (job.dueMs > Date.now() ? `due in ${elapsed}` : `has waited ${elapsed}`)),
     job.attempt > 0 && `${pluralize(job.attempt, 'attempt')} so far`,
     job.priority !== undefined && `${job.priority} priority`,
   ];
@@ -270,7 +304,15 @@ function renderFailedJob(job: ListedJob<'failed'>, route: Route | null): Html {
 }
 
 function renderJob(
-  { id, key, value, steps }: Pick<ListedJob<ListName>, 'id' | 'key' | 'value' | 'steps'>,
+  {
+    id,
+    key,
+    value,
+    steps,
+    waits,
+  }: Pick<ListedJob<ListName>, 'id' | 'key' | 'value' | 'waits'> & {
+    readonly steps?: readonly FinishedStep[] | undefined;
+  },
   stateFacts: readonly (Html | string | false)[],
   stateDetails: Html | false,
   buttons: Html | null,
@@ -281,11 +323,19 @@ function renderJob(
 <div>
 <h2><bdi>${id}</bdi></h2>
 <p class="quiet small">${facts.map((fact, index) => html`${index > 0 && ' · '}${fact}`)}</p>
-${stateDetails}${steps !== undefined && renderSteps(steps)}
+${stateDetails}${waits?.map(renderWait) ?? false}${steps !== undefined && (steps.length > 0 || waits === undefined) && renderSteps(steps)}
 <details class="more"><summary class="line">Value <code class="once">${toPreview(JSON.stringify(value) ?? '')}</code></summary><pre>${text}</pre></details>
 </div>
 ${buttons !== null && html`<div class="buttons">${buttons}</div>`}
 </div></li>`;
+}
+
+function renderWait({ name, type, dueMs, children }: OpenWait): Html {
+  const deadline = dueMs !== undefined && html` until ${renderTime(dueMs, (_, date) => date)}`;
+  if (children === undefined)
+    return html`<p class="more">${type === 'sleep' ? 'Sleeps in' : 'Waits for the message'} <code>${name}</code>${deadline}.</p>`;
+  const { count, ended, failed } = children;
+  return html`<p class="more">Waits for the children of <code>${name}</code>: ${formatNumber(ended)} of ${formatNumber(count)} have ended. ${renderFailedChildren(failed)}</p>`;
 }
 
 function renderSteps(steps: readonly FinishedStep[]): Html {

@@ -34,6 +34,8 @@ const RECOVERY_BY_CODE: Readonly<Record<ErrorCode, 'transient' | 'needsOperator'
   Taken: 'final',
   TooLarge: 'final',
   Misused: 'final',
+  JobFailed: 'final',
+  NoResult: 'final',
   MalformedToken: 'final',
 };
 /** An election or a restart is over by then, and needs no report. */

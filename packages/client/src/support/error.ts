@@ -21,6 +21,8 @@ export type ErrorCode =
   | 'CorruptCluster'
   | 'TooManyRequests'
   | 'Misused'
+  | 'JobFailed'
+  | 'NoResult'
   // Only the registers use the following codes.
   | 'NoMajority'
   | 'BehindToken'

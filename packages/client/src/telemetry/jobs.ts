@@ -45,11 +45,11 @@ export function inSendSpan<T>(queue: string, run: (span: SendSpan | undefined) =
 }
 
 /** Runs a job attempt in its own span, linked to the producer's span. `trace` is the producer's traceparent. */
-export async function inJobSpan(
+export async function inJobSpan<T>(
   queue: string,
   { id, trace }: { readonly id: string; readonly trace?: string | undefined },
-  run: () => Promise<void>,
-): Promise<void> {
+  run: () => Promise<T>,
+): Promise<T> {
   const { trace: tracerProvider } = openTelemetry();
   if (tracerProvider === undefined) return run();
   const producerContext = trace === undefined ? null : parseTraceparent(trace);

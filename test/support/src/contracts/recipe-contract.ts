@@ -11,6 +11,7 @@ import { serviceRegistryContract } from './service-registry-contract.ts';
 import { stepsContract } from './steps-contract.ts';
 import { transactContract } from './transact-contract.ts';
 import { valueContract } from './value-contract.ts';
+import { waitsContract } from './waits-contract.ts';
 import type { StartFixture } from './world.ts';
 
 export function recipeContract(name: string, start: StartFixture): void {
@@ -24,6 +25,7 @@ export function recipeContract(name: string, start: StartFixture): void {
     describe.concurrent('a queue', () => queueContract(start));
     describe.concurrent('a job', () => jobContract(start));
     describe.concurrent('the steps of a job', () => stepsContract(start));
+    describe.concurrent('the waits of a job', () => waitsContract(start));
     describe.concurrent('managing jobs', () => managementContract(start));
     describe.concurrent('a transaction', () => transactContract(start));
   });

@@ -22,8 +22,8 @@ function stall(): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, STALL_MS);
 }
 
-function wrapQueue<T>(queue: Queue<T>): Queue<T> {
-  const overrides: Pick<Queue<T>, 'add' | 'work'> = {
+function wrapQueue<T, Result>(queue: Queue<T, Result>): Queue<T, Result> {
+  const overrides: Pick<Queue<T, Result>, 'add' | 'work'> = {
     add: async (value, options) => {
       if (shouldDelayJob) {
         shouldDelayJob = false;

@@ -2,6 +2,7 @@
 
 import { checkName } from '../../recipes/shared/arguments.ts';
 import type { RecipeContext } from '../../recipes/shared/context.ts';
+import { get } from '../../store/operations.ts';
 import type {
   AsJson,
   BulkOptions,
@@ -11,13 +12,15 @@ import type {
   RequestOptions,
   WithDate,
 } from '../../store/types.ts';
-import { checkOptions, requireType } from '../../support/options.ts';
 import { toDelayMs } from '../arguments.ts';
 import { type CallScope, createCallScope } from '../call-scope.ts';
-import { hasBegunSteps, type JobEntry, type Payload, waitingSinceMs } from '../layout/entries.ts';
-import { parseJobReference } from '../layout/handles.ts';
-import { PRIORITIES, type QueueKeys } from '../layout/keys.ts';
-import { parseDueMs, type SortKeyGenerator } from '../layout/sort-keys.ts';
+import { buildDeadLetterReads } from '../layout/dead-letters.ts';
+import { type JobEntry, waitingSinceMs } from '../layout/entries.ts';
+import { formatHandle, parseJobReference } from '../layout/handles.ts';
+import { PRIORITIES, type QueueKeys, toPriorityIndex } from '../layout/keys.ts';
+import { hasBegunSteps, type JobRecord } from '../layout/payloads.ts';
+import { type KeptResult, parseResults, resultPrefix } from '../layout/results.ts';
+import { isNeverDue, parseDueMs, type SortKeyGenerator } from '../layout/sort-keys.ts';
 import { packOperations } from '../layout/transactions.ts';
 import { migrateOldJobs } from '../migrations/old-jobs.ts';
 import { countJobs, type QueueCounts } from './counts.ts';
@@ -30,9 +33,12 @@ import {
   mergeRemovals,
   type Page,
 } from './lookup.ts';
+import { type DescribedWorkflow, loadWorkflowDescriber } from './workflows.ts';
 
 /** For `queue.ts`, which loads the key layout on demand. */
 export { QueueKeys } from '../layout/keys.ts';
+export { awaitResult } from '../waits/await-result.ts';
+export { send } from '../waits/messages.ts';
 export type { QueueCounts };
 
 const DEFAULT_LIST_LIMIT = 100;
@@ -41,12 +47,14 @@ export type ListedJob<Name extends 'waiting' | 'running' | 'failed', T = unknown
   ReturnType<Queue<T>[Name]>
 >[number];
 
-export interface InspectedJob<T = unknown> extends JobDetails<T> {
+export interface InspectedJob<T = unknown, Result = unknown> extends JobDetails<T, Result> {
   /** A failed job's error, with its stack and its causes. */
   readonly details?: string | undefined;
 }
 
-export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'> {
+export class QueueControl<T, Result = unknown>
+  implements Omit<Queue<T, Result>, 'add' | 'addAll' | 'work' | 'send' | 'result'>
+{
   readonly #scope: CallScope;
   readonly #lookup: JobLookup;
   readonly #failedJobs: FailedJobs;
@@ -64,55 +72,75 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
 
   async status(): ReturnType<Queue<T>['status']> {
     const { counts, hasOldJobs } = await countJobs(this.#scope, this.#lookup);
-    const { waiting, running, isPaused } =
+    const { waiting, running, isPaused, waits, failedChildren } =
       hasOldJobs && (await migrateOldJobs(this.#scope)) ? await this.counts() : counts;
-    return { waiting, running, isPaused };
+    return { waiting, running, isPaused, ...(waits && { waits }), ...(failedChildren && { failedChildren }) };
   }
 
   async counts(): Promise<QueueCounts> {
     return (await countJobs(this.#scope, this.#lookup)).counts;
   }
 
-  async get(id: string): Promise<JobDetails<T> | null> {
+  async get(id: string): Promise<JobDetails<T, Result> | null> {
     const [inspected] = await this.inspect(id, 1);
     if (inspected === undefined) return null;
     const { details: _, ...job } = inspected;
     return job;
   }
 
-  /** Returns at most `limit` jobs with this id: the waiting ones, the running ones, and then the failed ones. */
-  async inspect(id: string, limit: number): Promise<InspectedJob<T>[]> {
+  /** Returns at most `limit` jobs with this id: the waiting ones, the running ones, and then those that have ended. */
+  async inspect(id: string, limit: number): Promise<InspectedJob<T, Result>[]> {
     checkName(id, 'A job');
-    // Each pass looks among the waiting and running jobs, and then among the failed jobs. If a failed job is retried
+    // Each pass looks among the waiting and running jobs, and then among the ended jobs. If a failed job is retried
     // between those two lookups, both miss it. The second pass then finds it.
     for (let pass = 0; pass < 2; pass++) {
       const { waiting, running } = await this.#lookup.find(id, true);
       const nowMs = this.#scope.context.clock.wallMs();
-      const failed = waiting.length + running.length < limit ? await this.#failedJobs.listById(id) : [];
+      const describe = await loadWorkflowDescriber(
+        this.#scope,
+        [...waiting, ...running].map(({ view }) => view),
+      );
       const jobs = [
-        ...waiting.map(({ view }): InspectedJob<T> => {
-          return { ...this.#describeWaiting(view), state: parseDueMs(view.sortKey) > nowMs ? 'delayed' : 'waiting' };
+        ...waiting.map(({ view }): InspectedJob<T, Result> => {
+          const state = parseDueMs(view.sortKey) > nowMs ? 'delayed' : 'waiting';
+          const deadline = isNeverDue(view.sortKey) && { dueMs: undefined };
+          return { ...this.#describeWaiting(view), ...describe(view), ...deadline, state };
         }),
-        ...running.map(({ view }): InspectedJob<T> => {
-          return { ...this.#describeRunning(view), priority: view.priority, error: view.error, state: 'running' };
-        }),
-        ...failed.map((job): InspectedJob<T> => {
-          const { attempts = 0, ...described } = this.#describeFailed(job);
-          return { ...described, priority: job.priority, attempt: attempts, state: 'failed' };
+        ...running.map(({ view }): InspectedJob<T, Result> => {
+          const { priority, error } = view;
+          return { ...this.#describeRunning(view), ...describe(view), priority, error, state: 'running' };
         }),
       ];
+      if (jobs.length < limit) jobs.push(...(await this.#inspectEnded(id)));
       if (jobs.length > 0) return jobs.slice(0, limit);
     }
     return [];
   }
 
+  /** Returns the failed jobs and those whose result is kept, newest first. */
+  async #inspectEnded(id: string): Promise<InspectedJob<T, Result>[]> {
+    const { context, keys } = this.#scope;
+    const reads = [get({ prefix: resultPrefix(keys, id) }), ...buildDeadLetterReads(keys, id)];
+    const [results = [], ...deadLetters] = (await context.store.txn([], reads)).read.map(({ entries }) => entries);
+    const failed = this.#failedJobs.parseAll(deadLetters.flat());
+    const describe = await loadWorkflowDescriber(this.#scope, failed);
+    const failedJobs = failed.map((job) => {
+      const { attempts = 0, ...described } = this.#describeFailed(job);
+      const inspected = { ...described, ...describe(job), priority: job.priority, attempt: attempts };
+      return { revision: job.createRevision, job: { ...inspected, state: 'failed' as const } };
+    });
+    const completedJobs = parseResults(results, id, context.clock.wallMs()).map((kept) => {
+      return { revision: kept.addedRevision, job: this.#describeCompleted(kept) };
+    });
+    return [...failedJobs, ...completedJobs].sort((a, b) => b.revision - a.revision).map(({ job }) => job);
+  }
+
   async waiting(options: Parameters<Queue<T>['waiting']>[0] = {}): ReturnType<Queue<T>['waiting']> {
-    checkOptions('waiting', options, ['limit', 'signal', 'timeout']);
     const { limit = DEFAULT_LIST_LIMIT } = options;
     const { readyOrDelayed, backlog } = await this.#lookup.listWaiting(limit);
     const nowMs = this.#scope.context.clock.wallMs();
     const listingSortKey = ({ sortKey, priority }: JobEntry): string =>
-      `${parseDueMs(sortKey) > nowMs ? PRIORITIES.length : PRIORITIES.indexOf(priority ?? 'normal')}${sortKey}`;
+      `${parseDueMs(sortKey) > nowMs ? PRIORITIES.length : toPriorityIndex(priority)}${sortKey}`;
     readyOrDelayed.sort((a, b) => (listingSortKey(a) < listingSortKey(b) ? -1 : 1));
     return this.#loadWaiting([...readyOrDelayed, ...backlog].slice(0, limit));
   }
@@ -128,28 +156,25 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
       .filter(({ sortKey }) => sortKey >= cursor)
       .sort((a, b) => (a.sortKey < b.sortKey ? -1 : 1));
     return {
-      jobs: views.slice(0, limit).map((view) => this.#describeRunning(view)),
+      jobs: await this.#describeAll(views.slice(0, limit), (view) => this.#describeRunning(view)),
       next: views[limit]?.sortKey ?? null,
     };
   }
 
   async listFailedPage(cursor: string, limit: number): Promise<Page<ListedJob<'failed', T>>> {
     const { jobs, next } = await this.#failedJobs.listPage(cursor, limit);
-    return { jobs: jobs.map((job) => this.#describeFailed(job)), next };
+    return { jobs: await this.#describeAll(jobs, (job) => this.#describeFailed(job)), next };
   }
 
   async running(): ReturnType<Queue<T>['running']> {
-    return (await this.#lookup.listRunning()).map((view) => this.#describeRunning(view));
+    return this.#describeAll(await this.#lookup.listRunning(), (view) => this.#describeRunning(view));
   }
 
   async cancel(job: JobReference, options: Parameters<Queue<T>['cancel']>[1] = {}): Promise<boolean> {
-    checkOptions('cancel', options, ['signal', 'timeout'], { running: requireType('boolean') });
     const target = parseJobReference(job);
     for (let hasRemoved = false; ;) {
       const { waiting, running } = await this.#lookup.find(target, options.running === true);
-      const jobs = [...waiting, ...running].filter(
-        ({ view }) => options.running === true || !hasBegunSteps(view.trace),
-      );
+      const jobs = [...waiting, ...running].filter(({ view }) => options.running === true || !hasBegunSteps(view));
       if (jobs.length === 0) return hasRemoved;
       const { conditions, operations } = mergeRemovals(jobs);
       const idReleases = jobs.slice(0, MAX_REMOVALS_PER_TXN).flatMap(({ idRelease }) => idRelease);
@@ -164,8 +189,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   async reschedule(id: string, options: WithDate<Parameters<Queue<T>['reschedule']>[1]>): Promise<boolean> {
-    checkOptions('reschedule', options, ['signal', 'timeout'], { after: () => undefined });
-    const afterMs = toDelayMs(options.after, this.#scope.context.clock, 'The option after of reschedule');
+    const afterMs = toDelayMs(options?.after, this.#scope.context.clock, 'The option after of reschedule');
     checkName(id, 'A job');
     for (;;) {
       const [job] = (await this.#lookup.find(id, false)).waiting;
@@ -183,9 +207,8 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   async failed(options: Parameters<Queue<T>['failed']>[0] = {}): ReturnType<Queue<T>['failed']> {
-    checkOptions('failed', options, ['fromId', 'limit', 'signal', 'timeout']);
     const jobs = await this.#failedJobs.list(options.fromId ?? '', options.limit);
-    return jobs.map((job) => this.#describeFailed(job));
+    return this.#describeAll(jobs, (job) => this.#describeFailed(job));
   }
 
   async retry(job: JobReference): Promise<boolean> {
@@ -210,14 +233,32 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   async #loadWaiting(entries: readonly JobEntry[]): ReturnType<Queue<T>['waiting']> {
-    return [...(await this.#lookup.loadViews(entries)).values()].map((view) => this.#describeWaiting(view));
+    return this.#describeAll([...(await this.#lookup.loadViews(entries)).values()], (view) =>
+      this.#describeWaiting(view),
+    );
   }
 
-  #describeFailed({ id, handle, key, value, error, details, attempts, failedMs, trace }: ListedFailedJob) {
-    return { id, handle, key, value: value as AsJson<T>, error, details, attempts, failedMs, ...describeSteps(trace) };
+  async #describeAll<Job extends JobRecord, Described>(
+    jobs: readonly Job[],
+    describe: (job: Job) => Described,
+  ): Promise<(Described & DescribedWorkflow)[]> {
+    const describeWorkflow = await loadWorkflowDescriber(this.#scope, jobs);
+    return jobs.map((job) => ({ ...describe(job), ...describeWorkflow(job) }));
   }
 
-  #describeWaiting({ id, handle, key, priority, value, sortKey, joinedMs, attempt, error, trace }: JobView) {
+  /** The handle matches no job. */
+  #describeCompleted(kept: KeptResult): InspectedJob<T, Result> {
+    const { id, key, priority, attempts, finishedMs, steps } = kept;
+    const handle = formatHandle({ type: 'payload', revision: kept.addedRevision, path: '' });
+    const values = { value: kept.value as AsJson<T>, result: kept.result as AsJson<Result> };
+    return { id, handle, state: 'done', key, priority, ...values, attempt: attempts, finishedMs, steps };
+  }
+
+  #describeFailed({ id, handle, key, value, error, details, attempts, failedMs }: ListedFailedJob) {
+    return { id, handle, key, value: value as AsJson<T>, error, details, attempts, failedMs };
+  }
+
+  #describeWaiting({ id, handle, key, priority, value, sortKey, joinedMs, attempt, error }: JobView) {
     return {
       id,
       handle,
@@ -227,11 +268,10 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
       dueMs: waitingSinceMs({ sortKey, joinedMs }),
       attempt,
       error,
-      ...describeSteps(trace),
     };
   }
 
-  #describeRunning({ id, handle, key, value, attempt, progress, startedMs, trace }: JobView) {
+  #describeRunning({ id, handle, key, value, attempt, progress, startedMs }: JobView) {
     return {
       id,
       handle,
@@ -240,11 +280,6 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
       attempt: attempt + 1,
       progress,
       startedMs,
-      ...describeSteps(trace),
     };
   }
-}
-
-function describeSteps(trace: Payload['trace']): Pick<JobDetails<unknown>, 'steps'> {
-  return hasBegunSteps(trace) ? { steps: trace.steps } : {};
 }

@@ -5,10 +5,14 @@ import type { Queue, RangeResult } from '../../store/types.ts';
 import type { CallScope } from '../call-scope.ts';
 import { parseOpenClaims } from '../layout/claims.ts';
 import { parseEntry, waitingSinceMs } from '../layout/entries.ts';
-import { PRIORITIES } from '../layout/keys.ts';
+import { LANES } from '../layout/keys.ts';
 import { parseDueMs } from '../layout/sort-keys.ts';
 import { readAndCountOldJobs } from '../migrations/old-jobs.ts';
 import type { JobLookup } from './lookup.ts';
+import { parseFailedChildren } from './workflows.ts';
+
+const WAIT_TYPES = ['sleep', 'receive', 'fanOut'] as const;
+const MAX_FAILED_CHILDREN = 100;
 
 export interface QueueCounts extends Awaited<ReturnType<Queue<unknown>['status']>> {
   readonly failed: number;
@@ -23,19 +27,30 @@ export async function countJobs(
   lookup: JobLookup,
 ): Promise<{ readonly counts: QueueCounts; readonly hasOldJobs: boolean }> {
   const { context, keys } = scope;
-  const waitingPrefixes = [...PRIORITIES.map((priority) => keys.lane(priority)), keys.delayed];
+  const waitingPrefixes = [...LANES.map((lane) => keys.lane(lane)), keys.delayed];
   // A stored queue named `NAME/failed` has its dead letters and ids among this queue's dead letters.
   const nestedPrefixes = [`${keys.failed}failed/`, `${keys.failed}ids/`];
-  const countedPrefixes = [...waitingPrefixes, keys.backlog, keys.wakeups, keys.failed, ...nestedPrefixes];
+  const waitPrefixes = WAIT_TYPES.map((type) => `${keys.suspended}${type}/`);
+  const countedPrefixes = [
+    ...waitingPrefixes,
+    keys.backlog,
+    keys.wakeups,
+    keys.failed,
+    ...nestedPrefixes,
+    ...waitPrefixes,
+  ];
   const { read, oldCounts } = await readAndCountOldJobs(scope, [
     ...countedPrefixes.map((prefix) =>
       getWithLimits({ prefix }, { limit: 1, keysOnly: !prefix.startsWith(keys.readyIndex) }),
     ),
     get({ prefix: keys.claims }),
     getWithLimits(keys.registry, { keysOnly: true }),
+    getWithLimits({ prefix: keys.failedChildren }, { limit: MAX_FAILED_CHILDREN }),
   ]);
   const resultFor = (prefix: string): RangeResult => read[countedPrefixes.indexOf(prefix)] as RangeResult;
-  const [claims = [], registry = []] = read.slice(countedPrefixes.length).map(({ entries }) => entries);
+  const [claims = [], registry = [], failedChildren = []] = read
+    .slice(countedPrefixes.length)
+    .map(({ entries }) => entries);
   const claimedJobs = await lookup.loadViews(
     parseOpenClaims(claims).map(({ entry }) => entry),
     true,
@@ -49,6 +64,7 @@ export async function countJobs(
     .concat(oldCounts?.heads ?? [])
     .filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs)
     .map(waitingSinceMs);
+  const [sleep = 0, receive = 0, fanOut = 0] = waitPrefixes.map((prefix) => resultFor(prefix).count);
   const counts = {
     waiting: [...waitingPrefixes, keys.backlog].reduce(
       (sum, prefix) => sum + resultFor(prefix).count,
@@ -59,6 +75,8 @@ export async function countJobs(
     failed: nestedPrefixes.reduce((rest, prefix) => rest - resultFor(prefix).count, resultFor(keys.failed).count),
     workers: registry.filter(({ key }) => keys.isRegistration(key)).length,
     oldestReadyAgeMs: readySinceTimesMs.length === 0 ? null : Math.max(0, nowMs - Math.min(...readySinceTimesMs)),
+    ...(sleep + receive + fanOut > 0 && { waits: { sleep, receive, fanOut } }),
+    ...(failedChildren.length > 0 && { failedChildren: parseFailedChildren(failedChildren) }),
   };
   return { counts, hasOldJobs: oldCounts !== null };
 }

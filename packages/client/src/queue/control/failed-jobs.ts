@@ -4,33 +4,23 @@ import { del, get, getWithLimits, type Operation } from '../../store/operations.
 import type { BulkOptions, Entry } from '../../store/types.ts';
 import { abortError } from '../../support/deadline.ts';
 import { toMilliseconds } from '../../support/duration.ts';
-import { checkOptions } from '../../support/options.ts';
 import type { CallScope } from '../call-scope.ts';
-import { type Payload, parseObject, type StoredJobOptions } from '../layout/entries.ts';
+import { buildDeadLetterReads, deadLetterKey, type FailedJob, parseDeadLetter } from '../layout/dead-letters.ts';
 import { formatHandle, type Handle } from '../layout/handles.ts';
 import { prefixEnd } from '../layout/keys.ts';
 import { type QueuedJob, storeJobs } from '../layout/new-jobs.ts';
 import { chunk, compare, isUnchanged, packOperations, takeBatch, when } from '../layout/transactions.ts';
 import { migrateOldJobs } from '../migrations/old-jobs.ts';
+import { reportRemoval, reportRetry } from '../waits/endings.ts';
 import type { Page } from './lookup.ts';
 
 /** Maximum jobs that one transaction reads or changes. */
 const BATCH_JOBS = 32;
 
-export interface FailedJob extends StoredJobOptions {
-  readonly value: unknown;
-  readonly trace?: Payload['trace'];
-  readonly error: string;
-  /** The error with its stack and its causes. */
-  readonly details?: string | undefined;
-  readonly attempts?: number | undefined;
-  /** Missing in old records. */
-  readonly failedMs?: number | undefined;
-}
-
 export interface ListedFailedJob extends FailedJob {
   readonly id: string;
   readonly handle: string;
+  readonly createRevision: number;
 }
 
 type Action = 'retry' | 'discard';
@@ -43,15 +33,15 @@ export class FailedJobs {
   }
 
   async list(fromId: string, limit: number | undefined): Promise<readonly ListedFailedJob[]> {
-    const span = { from: this.#deadLetterKey(fromId), to: prefixEnd(this.#scope.keys.failed) };
+    const span = { from: deadLetterKey(this.#scope.keys, fromId), to: prefixEnd(this.#scope.keys.failed) };
     const { entries } = await this.#scope.context.store.range(span, { limit });
-    return entries.filter((stored) => this.#belongsToQueue(stored)).map((stored) => this.#parse(stored));
+    return this.parseAll(entries);
   }
 
   /** A cursor is an id, followed by `#` and the suffix that distinguishes the dead letters with that id. */
   async listPage(cursor: string, limit: number): Promise<Page<ListedFailedJob>> {
     const [, id = cursor, suffix = ''] = /^(.*)#(.*)$/s.exec(cursor) ?? [];
-    const from = `${this.#deadLetterKey(id)}${suffix === '' ? '' : `#${suffix}`}`;
+    const from = `${deadLetterKey(this.#scope.keys, id)}${suffix === '' ? '' : `#${suffix}`}`;
     const { failed } = this.#scope.keys;
     const { entries } = await this.#scope.context.store.range({ from, to: prefixEnd(failed) }, { limit: limit + 1 });
     const ownEntries = entries.filter((stored) => this.#belongsToQueue(stored));
@@ -62,9 +52,8 @@ export class FailedJobs {
     };
   }
 
-  /** Returns the jobs with this id, newest first. */
-  async listById(id: string): Promise<ListedFailedJob[]> {
-    return (await this.#readById(id)).map((stored) => this.#parse(stored)).reverse();
+  parseAll(entries: readonly Entry[]): ListedFailedJob[] {
+    return entries.filter((stored) => this.#belongsToQueue(stored)).map((stored) => this.#parse(stored));
   }
 
   /** Resolves with false if no such job has failed. */
@@ -81,9 +70,6 @@ export class FailedJobs {
    */
   async applyActionToAll(action: Action, options: BulkOptions): Promise<number> {
     const methodName = `${action}All`;
-    checkOptions(methodName, options, ['signal', 'timeout'], {
-      olderThan: (value, name) => void toMilliseconds(value as number, name),
-    });
     const { store, clock } = this.#scope.context;
     const { olderThan, signal } = options;
     const cutoffMs =
@@ -99,12 +85,11 @@ export class FailedJobs {
     const listedEntries = read.flatMap(({ entries }) => entries).filter((stored) => this.#belongsToQueue(stored));
     let changedCount = 0;
     for (const batch of chunk(
-      listedEntries.sort((a, b) => a.revision - b.revision),
+      listedEntries.sort((a, b) => a.createRevision - b.createRevision),
       BATCH_JOBS,
     )) {
       if (signal?.aborted) throw abortError(signal);
-      const needsValues = action === 'retry' || cutoffMs !== null;
-      const currentEntries = needsValues ? await this.#readUnchanged(batch, signal) : batch;
+      const currentEntries = await this.#readAgain(batch, signal);
       for (const remaining = currentEntries.filter(isOldEnough); remaining.length > 0;) {
         changedCount += await this.#commit(
           action,
@@ -118,23 +103,20 @@ export class FailedJobs {
 
   /** Returns the dead letters with this id, oldest first. */
   async #readById(id: string): Promise<Entry[]> {
-    const deadLetterKey = this.#deadLetterKey(id);
-    const { read } = await this.#scope.context.store.txn(
-      [],
-      [get(deadLetterKey), get({ prefix: `${deadLetterKey}#` })],
-    );
+    const { read } = await this.#scope.context.store.txn([], buildDeadLetterReads(this.#scope.keys, id));
     return read
       .flatMap(({ entries }) => entries)
       .filter((stored) => this.#belongsToQueue(stored))
-      .sort((a, b) => a.revision - b.revision);
+      .sort((a, b) => a.createRevision - b.createRevision);
   }
 
   async #readByHandle({ type, revision, path }: Handle): Promise<Entry[]> {
     const { entry } = await this.#scope.context.store.get(`${this.#scope.keys.failed}${path}`);
-    return type === 'failed' && entry?.revision === revision && this.#belongsToQueue(entry) ? [entry] : [];
+    return type === 'failed' && entry?.createRevision === revision && this.#belongsToQueue(entry) ? [entry] : [];
   }
 
-  async #readUnchanged(listedEntries: readonly Entry[], signal: AbortSignal | undefined): Promise<Entry[]> {
+  /** Returns the dead letters that still exist, with any messages that they have received meanwhile. */
+  async #readAgain(listedEntries: readonly Entry[], signal: AbortSignal | undefined): Promise<Entry[]> {
     const { read } = await this.#scope.context.store.txn(
       [],
       listedEntries.map(({ key }) => get(key)),
@@ -142,36 +124,43 @@ export class FailedJobs {
       { signal },
     );
     return read.flatMap(({ entries }, index) =>
-      entries.filter(({ revision }) => revision === listedEntries[index]?.revision),
+      entries.filter(({ createRevision }) => createRevision === listedEntries[index]?.createRevision),
     );
   }
 
-  /** Resolves with the number of jobs changed. Jobs that were modified concurrently are skipped. */
+  /** Resolves with the number of jobs changed. Jobs that others have retried or discarded are skipped. */
   async #commit(action: Action, batch: readonly Entry[], signal: AbortSignal | undefined): Promise<number> {
-    const { store } = this.#scope.context;
+    const { store, clock } = this.#scope.context;
     const conditions = batch.map((stored) => isUnchanged(stored.key, stored));
     const operations = batch.map(({ key }) => del(key));
-    if (action === 'discard') operations.push(...batch.map((stored) => this.#deleteDedupKey(stored)));
-    else {
+    if (action === 'discard') {
+      for (const stored of batch)
+        operations.push(
+          this.#deleteDedupKey(stored),
+          ...reportRemoval(this.#scope, this.#parse(stored), clock.wallMs()),
+        );
+    } else {
       const jobs = batch.map((stored) => this.#toNewJob(stored));
       if (jobs.some(({ key }) => key !== undefined)) await migrateOldJobs(this.#scope);
-      operations.push(...storeJobs(this.#scope.sortKeys, jobs));
+      operations.push(...storeJobs(this.#scope.sortKeys, jobs), ...jobs.flatMap(reportRetry));
     }
     if ((await store.txn(conditions, packOperations(operations), [], { signal })).succeeded) return batch.length;
     let changedCount = 0;
-    if (batch.length > 1) for (const stored of batch) changedCount += await this.#commit(action, [stored], signal);
+    for (const stored of await this.#readAgain(batch, signal))
+      changedCount += await this.#commit(action, [stored], signal);
     return changedCount;
   }
 
   #toNewJob(stored: Entry): QueuedJob {
-    const { id, key, atOnce, priority, trace, value = null } = this.#parse(stored);
+    const { id, key, atOnce, priority, traceparent, workflow, value = null } = this.#parse(stored);
     return {
       keys: this.#scope.keys,
       id,
       key,
       atOnce,
       priority,
-      trace,
+      traceparent,
+      workflow,
       sortKey: this.#scope.sortKeys.create(0),
       json: JSON.stringify(value),
     };
@@ -180,15 +169,11 @@ export class FailedJobs {
   /** Deletes the job's dedup key, unless it was written after the failure and so belongs to another job. */
   #deleteDedupKey(stored: Entry): Operation {
     const idKey = `${this.#scope.keys.idDedup}${this.#parseEncodedId(stored)}`;
-    return when([compare(idKey, 'mod', 'less', stored.revision)], [del(idKey)]);
+    return when([compare(idKey, 'mod', 'less', stored.createRevision)], [del(idKey)]);
   }
 
   #parseEncodedId({ key }: Entry): string {
     return key.slice(this.#scope.keys.failed.length).replace(/#.*/, '');
-  }
-
-  #deadLetterKey(id: string): string {
-    return `${this.#scope.keys.failed}${encodeURIComponent(id)}`;
   }
 
   /** Whether the key belongs to this queue. The keys of a queue named `NAME/failed` would have the same prefix. */
@@ -199,7 +184,8 @@ export class FailedJobs {
   #parse(stored: Entry): ListedFailedJob {
     const id = decodeURIComponent(this.#parseEncodedId(stored));
     const path = stored.key.slice(this.#scope.keys.failed.length);
-    const handle = formatHandle({ type: 'failed', revision: stored.revision, path });
-    return { value: undefined, error: '', ...parseObject<FailedJob>(stored), id, handle };
+    const { createRevision } = stored;
+    const handle = formatHandle({ type: 'failed', revision: createRevision, path });
+    return { ...parseDeadLetter(stored), id, handle, createRevision };
   }
 }

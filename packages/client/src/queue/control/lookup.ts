@@ -21,15 +21,13 @@ import {
   replacementNoticeKey,
 } from '../layout/claims.ts';
 import {
+  countAttempts,
   deleteJob,
   encodeName,
-  hasBegunSteps,
   type JobEntry,
   jobExists,
-  type Payload,
   parseEntry,
   parseOriginalSortKey,
-  parsePayload,
   putNewSortKey,
   putWaiting,
   SMALL_PAYLOAD_BYTES,
@@ -37,11 +35,13 @@ import {
 } from '../layout/entries.ts';
 import { releaseSlot } from '../layout/groups.ts';
 import { formatHandle, type Handle, parseJobReference } from '../layout/handles.ts';
-import { PRIORITIES, prefixEnd } from '../layout/keys.ts';
+import { LANES, prefixEnd } from '../layout/keys.ts';
 import { enqueue } from '../layout/new-jobs.ts';
+import { findLane, hasBegunSteps, type Payload, parsePayload } from '../layout/payloads.ts';
 import { isDueNoLater } from '../layout/sort-keys.ts';
 import { chunk, compare, isUnchanged, packOperations, takeBatch, when } from '../layout/transactions.ts';
 import { migrateOldJobs, readMigrated } from '../migrations/old-jobs.ts';
+import { reportRemoval } from '../waits/endings.ts';
 
 /**
  * Each job counts as at least this many bytes in a batch. That caps the batch's length, so that two reads per job fit
@@ -52,15 +52,15 @@ const MIN_READ_BYTES = 2 * SMALL_PAYLOAD_BYTES;
 /** Maximum number of jobs removed in one transaction. Each job needs up to five of the 128 allowed operations. */
 export const MAX_REMOVALS_PER_TXN = 20;
 
-/** Each job needs up to four of a transaction's 128 reads. */
-const MAX_LOCATED_JOBS = 30;
+/** Each job needs up to five of a transaction's 128 reads. */
+const MAX_LOCATED_JOBS = 25;
 
 const BULK_PAGE_SIZE = 4_096;
 const BULK_REMOVALS_PER_TXN = 64;
 /** A removal names the dedup key four times, and a character of its id takes up to nine bytes there. */
 const BYTES_PER_ID_CHARACTER = 36;
 
-export interface JobView extends Pick<Payload, 'key' | 'priority' | 'trace'> {
+export interface JobView extends Pick<Payload, 'key' | 'priority' | 'workflow'> {
   readonly id: string;
   readonly handle: string;
   readonly value: unknown;
@@ -164,12 +164,12 @@ export class JobLookup {
         for (const [index, { job, handle, payload, sortKey, error, isPayloadUnchanged }] of jobs.entries()) {
           const { waiting, running } = found.get(payload.id) as { waiting: WaitingJob[]; running: RunningJob[] };
           const { stored, newSortKey } = locations[index] as Location;
-          const toJobView = ({ attempt = 0, joinedMs }: JobEntry): JobView => ({
+          const toJobView = (entry: JobEntry): JobView => ({
             ...payload,
             handle,
             sortKey,
-            joinedMs,
-            attempt,
+            joinedMs: entry.joinedMs,
+            attempt: countAttempts(entry),
             error,
           });
           // A running job may begin a step after this read.
@@ -182,7 +182,7 @@ export class JobLookup {
             running.push({
               view: withClaim(toJobView(claim.entry), claim),
               idRelease,
-              ...this.#buildClaimChanges(claim, workers, isPayloadUnchanged),
+              ...this.#buildClaimChanges(claim, payload, workers, isPayloadUnchanged),
             });
         }
       }
@@ -224,7 +224,9 @@ export class JobLookup {
     const keys = this.#scope.keys;
     const keysByJob = jobs.map(({ job, payload, sortKey }) => {
       const backlog = payload.key === undefined ? [] : [`${keys.backlog}${encodeName(payload.key)}/`];
-      const entryKeys = [keys.lane(payload.priority), keys.delayed, ...backlog].map((prefix) => `${prefix}${sortKey}`);
+      // A job whose worker was lost during its first wait is still in its first lane.
+      const lanes = new Set([keys.lane(findLane(payload)), keys.lane(payload.priority)]);
+      const entryKeys = [...lanes, keys.delayed, ...backlog].map((prefix) => `${prefix}${sortKey}`);
       return [`${keys.newSortKeys}${job}`, ...entryKeys];
     });
     const read = async (claimReads: readonly Operation[]) => {
@@ -246,7 +248,7 @@ export class JobLookup {
   /** Returns the first waiting entries. The entries in `backlog` are waiting for a slot of their group. */
   async listWaiting(limit: number): Promise<{ readonly readyOrDelayed: JobEntry[]; readonly backlog: JobEntry[] }> {
     const keys = this.#scope.keys;
-    const prefixes = [keys.backlog, keys.delayed, ...PRIORITIES.map((priority) => keys.lane(priority))];
+    const prefixes = [keys.backlog, keys.delayed, ...LANES.map((lane) => keys.lane(lane))];
     const [backlog = [], ...readyOrDelayed] = await this.#readMigrated(
       prefixes.map((prefix) => getWithLimits({ prefix }, { limit })),
     );
@@ -259,7 +261,7 @@ export class JobLookup {
    */
   async listWaitingPage(cursor: string, limit: number): Promise<Page<JobEntry>> {
     const { root, delayed, backlog } = this.#scope.keys;
-    const prefixes = [...PRIORITIES.map((priority) => this.#scope.keys.lane(priority)), delayed, backlog];
+    const prefixes = [...LANES.map((lane) => this.#scope.keys.lane(lane)), delayed, backlog];
     const start = `${root}${cursor}`;
     const firstIndex = prefixes.findIndex((prefix) => start.startsWith(prefix));
     const reads = prefixes
@@ -298,7 +300,7 @@ export class JobLookup {
     const jobs = entries.map((stored) => ({ stored, entry: parseEntry(stored) }));
     // A job cannot begin a step after this read unless its entry moves, which fails its removal.
     const views = await this.loadViews(jobs.map(({ entry }) => entry));
-    const remaining = jobs.filter(({ entry }) => !hasBegunSteps(views.get(entry)?.trace));
+    const remaining = jobs.filter(({ entry }) => !hasBegunSteps(views.get(entry)));
     let count = 0;
     while (remaining.length > 0) {
       const batch = takeBatch(remaining, ({ entry }) => BYTES_PER_ID_CHARACTER * (views.get(entry)?.id.length ?? 0));
@@ -319,9 +321,10 @@ export class JobLookup {
    * Deletes the dedup key of a job that has begun no step, unless a later job has written it. The key's value does not
    * match after `retry` or an add in a transaction, and its revision may not match after a copy of the store.
    */
-  #buildIdRelease(job: string, { id, handle, trace }: Pick<JobView, 'id' | 'handle' | 'trace'>): Operation[] {
+  #buildIdRelease(job: string, view: Pick<JobView, 'id' | 'handle' | 'workflow'>): Operation[] {
+    const { id, handle } = view;
     const hasGeneratedId = job.endsWith('/');
-    if (hasGeneratedId || hasBegunSteps(trace)) return [];
+    if (hasGeneratedId || hasBegunSteps(view)) return [];
     const idKey = `${this.#scope.keys.idDedup}${encodeURIComponent(id)}`;
     const { revision } = parseJobReference({ handle }) as Handle;
     const deleteUnlessNewer = when([compare(idKey, 'mod', 'less', revision + 1)], [del(idKey)]);
@@ -364,7 +367,7 @@ export class JobLookup {
       const results = await this.#read(keysToRead.map((name) => getWithLimits(name, { keysOnly })));
       const byKey = new Map(results.flat().map((stored) => [stored.key, stored]));
       for (const entry of batch) {
-        const { job, sortKey, joinedMs, attempt = 0 } = entry;
+        const { job, sortKey, joinedMs } = entry;
         const stored = byKey.get(`${payloads}${job}`);
         if (stored !== undefined)
           views.set(entry, {
@@ -372,7 +375,7 @@ export class JobLookup {
             handle: formatPayloadHandle(job, stored),
             sortKey,
             joinedMs,
-            attempt,
+            attempt: countAttempts(entry),
             error: byKey.get(`${errors}${job}`)?.text,
           });
       }
@@ -412,14 +415,21 @@ export class JobLookup {
     // The job may have begun a step since its payload was read.
     const removal = {
       conditions: [...conditions, isPayloadUnchanged],
-      operations: this.#buildRemoval(stored).operations,
+      operations: [...this.#buildRemoval(stored).operations, ...this.#reportRemoval(view)],
     };
     return { view, removal, reschedule };
+  }
+
+  /** Returns at most one operation, so that the removals of a batch fit a transaction. */
+  #reportRemoval(job: Pick<Payload, 'id' | 'workflow'>): Operation[] {
+    const operations = reportRemoval(this.#scope, job, this.#scope.context.clock.wallMs());
+    return operations.length === 0 ? [] : [when([], operations)];
   }
 
   /** The job's worker, or the rescuer, cleans up the remaining keys and releases the group slot. */
   #buildClaimChanges(
     { list, position, entry, isReplaced }: OpenClaim,
+    payload: Payload,
     workers: readonly Entry[],
     isPayloadUnchanged: Condition,
   ): Omit<RunningJob, 'view' | 'idRelease'> {
@@ -440,7 +450,7 @@ export class JobLookup {
       ...notify(replacementNoticeKey(keys, list.key, position)),
     ];
     return {
-      removal: { conditions, operations: cancel },
+      removal: { conditions, operations: [...cancel, ...this.#reportRemoval(payload)] },
       supersession: isReplaced ? null : { conditions: [...conditions, isPayloadUnchanged], operations: supersede },
     };
   }

@@ -18,14 +18,15 @@ import {
   fromStoredFields,
   type JobEntry,
   jobExists,
-  parseObject,
   putEntry,
   putNewSortKey,
+  putSuspensionMarks,
   putWaiting,
   toStoredFields,
 } from './entries.ts';
 import { releaseSlot } from './groups.ts';
 import type { QueueKeys } from './keys.ts';
+import { parseObject } from './payloads.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 import { when } from './transactions.ts';
 
@@ -140,7 +141,7 @@ export function requeue(
   const operations =
     entry.sortKey === claimedEntry.sortKey
       ? [putEntry(keys.lane(entry.priority), entry)]
-      : [putWaiting(keys, entry), putNewSortKey(keys, entry)];
+      : [putWaiting(keys, entry), putNewSortKey(keys, entry), ...putSuspensionMarks(keys, entry)];
   if (error !== undefined) operations.push(put(`${keys.errors}${claimedEntry.job}`, error));
   const isNotReplaced = key(replacedKey(claim.claimList.key, claim.position)).isAbsent();
   return when([jobExists(keys, claimedEntry), isNotReplaced], operations, [

@@ -1,57 +1,21 @@
-/** The two stored parts of a job: its payload, which only its steps change, and its scheduling entry, which moves between key prefixes. */
+/** A job's scheduling entry, which moves between key prefixes, and the operations that store and delete a job. */
 
-import { MAX_ERROR_LENGTH } from '../../recipes/shared/error-text.ts';
 import { type Condition, del, key, type Operation, put } from '../../store/operations.ts';
-import type { Entry, FinishedStep, Priority } from '../../store/types.ts';
-import type { QueueKeys } from './keys.ts';
+import type { Entry, OpenWait } from '../../store/types.ts';
+import type { Lane, QueueKeys } from './keys.ts';
+import { findLane, formatRecord, type JobRecord, parseObject } from './payloads.ts';
 import { extractSortKey, parseDueMs, parseTimestamp } from './sort-keys.ts';
+import { when } from './transactions.ts';
 
 /** Longer ids and group keys are hashed, so that they cannot make a worker's transaction too large (Q10 in SPEC.md). */
 const MAX_NAME_LENGTH = 512;
 /** An entry records its payload's size only if the payload has at least this length. */
 export const SMALL_PAYLOAD_BYTES = 10_000;
-/**
- * Payloads of at least this length are padded to reserve space for an error message. As a result, `add` immediately
- * rejects a job that would later be too large to dead-letter.
- */
-const LARGE_PAYLOAD_BYTES = 200_000;
-const PADDING_BYTES = 14 * MAX_ERROR_LENGTH;
 
 export const OUTCOME_UNKNOWN_ADVICE = 'The job may have been added. With an id, it can safely be added again.';
 
-/** The options of `add` that are stored with a job, and kept if it is dead-lettered. */
-export interface StoredJobOptions {
-  /** The group key. Jobs with the same key share a concurrency limit. */
-  readonly key?: string | undefined;
-  /** The option `concurrency`. `atOnce` is the stored field name. Default: 1. */
-  readonly atOnce?: number | undefined;
-  readonly priority?: Exclude<Priority, 'normal'> | undefined;
-}
-
-export interface Payload extends StoredJobOptions {
-  /** The job's id. It is stored in the payload only if it is too long to be part of the payload's storage key. */
+export interface NewJob extends Omit<JobRecord, 'value'> {
   readonly id: string;
-  /**
-   * The tracing span in which the job was added, in W3C Trace Context format, or the steps once the job has begun one.
-   * They share this field, because the previous release copies no unknown field into a dead letter, or back.
-   */
-  readonly trace?: string | StoredSteps | undefined;
-  readonly value: unknown;
-}
-
-export interface StoredSteps {
-  /** The span in which the job was added. */
-  readonly parent?: string | undefined;
-  /** The job's first sort key, which starts its idempotency keys. `retry` gives the job a new path, but keeps this. */
-  readonly origin: string;
-  readonly steps: readonly FinishedStep[];
-}
-
-export function hasBegunSteps(trace: Payload['trace']): trace is StoredSteps {
-  return typeof trace === 'object';
-}
-
-export interface NewJob extends Omit<Payload, 'value'> {
   readonly sortKey: string;
   /** The value as JSON. */
   readonly json: string;
@@ -64,7 +28,8 @@ export interface JobEntry {
   readonly sortKey: string;
   /** The job's unique path (JOB in `keys.ts`), made of its encoded id and its original sort key. */
   readonly job: string;
-  readonly priority?: StoredJobOptions['priority'];
+  /** The job's lane. `priority` is the stored field name. */
+  readonly priority?: Lane | undefined;
   /** GROUP in `keys.ts`: the job's `key` option, encoded. */
   readonly group?: string | undefined;
   /** The concurrency limit of the job's group. Default: 1. */
@@ -75,9 +40,11 @@ export interface JobEntry {
   readonly joinedMs?: number | undefined;
   /** Replaces `isAdmitted` while the group's slots are a list of names (see `migrations/slot-lists.ts`). */
   readonly turn?: string | undefined;
-  /** The number of attempts used so far. */
+  /** The number of attempts used since the job last stored a step. The option `attempts` limits it. */
   readonly attempt?: number | undefined;
-  /** The number of attempts that ended with the loss of the worker. */
+  /** The number of attempts used before that step. */
+  readonly earlierAttempts?: number | undefined;
+  /** How many of `attempt` ended with the loss of the worker. */
   readonly crashes?: number | undefined;
   /**
    * Whether a worker died while holding this job. The job is then never prefetched, so that its next start counts as an
@@ -87,6 +54,26 @@ export interface JobEntry {
   readonly hasError?: true | undefined;
   /** The approximate payload size. It is set for payloads with steps, and for those of at least `SMALL_PAYLOAD_BYTES`. */
   readonly bytes?: number | undefined;
+  /** What the job was suspended for. It has a key in `suspended/` for each type, until it is claimed again. */
+  readonly waitTypes?: readonly OpenWait['type'][] | undefined;
+}
+
+export function countAttempts({ attempt = 0, earlierAttempts = 0 }: JobEntry): number {
+  return earlierAttempts + attempt;
+}
+
+/** Takes the attempts before the job's last stored step out of the count that `attempts` limits (Q3 in SPEC.md). */
+export function forgiveAttempts(entry: JobEntry, attemptsBeforeStep = 0): JobEntry {
+  const { earlierAttempts = 0, crashes = 0, isSuspect } = entry;
+  if (attemptsBeforeStep <= earlierAttempts) return entry;
+  const attempt = Math.max(0, countAttempts(entry) - attemptsBeforeStep);
+  return {
+    ...entry,
+    attempt: attempt || undefined,
+    earlierAttempts: attemptsBeforeStep,
+    crashes: Math.min(crashes, attempt) || undefined,
+    isSuspect: attempt > 0 ? isSuspect : undefined,
+  };
 }
 
 export function encodeName(name: string): string {
@@ -107,56 +94,28 @@ export function createJob(
   job: NewJob,
   shouldPad = true,
 ): { readonly entry: JobEntry; readonly payload: Operation } {
-  const { id, sortKey, trace, priority, atOnce, json } = job;
+  const { id, sortKey, traceparent, workflow, priority, atOnce, json } = job;
   const encodedId = encodeName(id);
   const metadata = {
     id: encodedId.includes('#') ? id : undefined,
     key: job.key,
     atOnce,
     priority,
-    trace,
+    traceparent,
+    workflow,
     turn: job.turn,
   };
-  const text = formatJob(metadata, json, shouldPad);
+  const text = formatRecord(metadata, json, shouldPad);
   const entry: JobEntry = {
     sortKey,
     // A generated id equals the sort key, so it is stored only once.
     job: `${encodedId}/${encodedId === sortKey ? '' : sortKey}`,
-    priority,
+    priority: findLane(job),
     group: job.key === undefined ? undefined : encodeName(job.key),
     limit: atOnce,
     bytes: text.length < SMALL_PAYLOAD_BYTES ? undefined : text.length,
   };
   return { entry, payload: put(`${keys.payloads}${entry.job}`, text) };
-}
-
-/** Serializes `metadata` with an added field `value`, whose content is the already serialized `json`. */
-export function formatJob(metadata: object, json: string, shouldPad = true): string {
-  const fields = JSON.stringify(metadata).slice(1, -1);
-  const text = `{${fields}${fields === '' ? '' : ','}"value":${json}}`;
-  return shouldPad && text.length >= LARGE_PAYLOAD_BYTES ? text + ' '.repeat(PADDING_BYTES) : text;
-}
-
-export function parsePayload(jobPath: string, stored: Entry): Payload {
-  const payload: Partial<Payload> = parseObject<Payload>(stored) ?? { value: new TextDecoder().decode(stored.bytes) };
-  return {
-    ...payload,
-    id: payload.id ?? decodeURIComponent(jobPath.slice(0, jobPath.indexOf('/'))),
-    value: payload.value,
-  };
-}
-
-/**
- * Parses a JSON object. Returns null for any other value, which can occur only if a program wrote the queue's keys
- * directly.
- */
-export function parseObject<T>(stored: Entry): Partial<T> | null {
-  try {
-    const value = stored.json<Partial<T> | null>();
-    return typeof value === 'object' ? value : null;
-  } catch {
-    return null;
-  }
 }
 
 export function withSortKey(entry: JobEntry, sortKey: string): JobEntry {
@@ -211,9 +170,20 @@ export function jobExists(keys: QueueKeys, { job }: JobEntry): Condition {
 }
 
 /** Deletes all keys of a job except its entry. */
-export function deleteJob(keys: QueueKeys, { job, sortKey, hasError }: JobEntry): Operation[] {
-  const operations = [del(`${keys.payloads}${job}`)];
+export function deleteJob(keys: QueueKeys, entry: JobEntry): Operation[] {
+  const { job, sortKey, hasError } = entry;
+  const operations = [del(`${keys.payloads}${job}`), ...deleteSuspensionMarks(keys, entry)];
   if (sortKey !== parseOriginalSortKey(job)) operations.push(del(`${keys.newSortKeys}${job}`));
   if (hasError) operations.push(del(`${keys.errors}${job}`));
   return operations;
+}
+
+export function putSuspensionMarks(keys: QueueKeys, { job, waitTypes = [] }: JobEntry): Operation[] {
+  return waitTypes.map((type) => put(`${keys.suspended}${type}/${job}`, ''));
+}
+
+/** Returns at most one operation, so that a suspended job takes hardly more of a transaction's limit. */
+export function deleteSuspensionMarks(keys: QueueKeys, { job, waitTypes }: JobEntry): Operation[] {
+  const deletions = waitTypes?.map((type) => del(`${keys.suspended}${type}/${job}`));
+  return deletions === undefined ? [] : [when([], deletions)];
 }

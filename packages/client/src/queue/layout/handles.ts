@@ -9,7 +9,7 @@ import { misuseError } from '../../support/error.ts';
 export interface Handle {
   /** Whether the key is a dead letter, or the payload of a waiting or running job. */
   readonly type: 'failed' | 'payload';
-  /** The mod revision of a dead letter, or the create revision of a payload, which steps rewrite. */
+  /** The create revision of the key, which steps and messages rewrite. */
   readonly revision: number;
   /** The key without its prefix. */
   readonly path: string;

@@ -2,10 +2,16 @@
  * The keys of a queue. SORT_KEY is built in `sort-keys.ts`, and JOB and GROUP in `entries.ts`.
  *
  * Below `queues/NAME/.v3/`:
- * - `data/JOB`: the payload, which only the job's steps rewrite. A job exists as long as this key does.
- * - `index/LANE/SORT_KEY`: the entry of a ready job. There is one lane for each priority.
+ * - `data/JOB`: the payload, which only steps, waits and messages rewrite. A job exists as long as this key does.
+ * - `index/LANE/SORT_KEY`: the entry of a ready job. There are two lanes for each priority.
  * - `later/delayed/SORT_KEY`: the entry of a job that waits for its due time.
  * - `later/wakeups/SORT_KEY`: asks the scheduler to admit more jobs of a group.
+ * - `later/checks/SORT_KEY`: asks the scheduler to wake a suspended job, or to clean up after a parent.
+ * - `later/expiries/SORT_KEY`: asks the scheduler to delete a result at that time.
+ * - `suspended/TYPE/JOB`: counts a job that is suspended for a wait of that type.
+ * - `joins/ORIGIN/BATCH/INDEX`: how a child has ended, until its parent has stored that. ORIGIN names the parent.
+ * - `failed-children/ORIGIN/BATCH/INDEX`: names a child while it is dead-lettered.
+ * - `results/ID/ORIGIN`: a completed job that was added with `keepResult`.
  * - `backlog/GROUP/SORT_KEY`: the entry of a job that waits for a slot of its group.
  * - `backlogged/GROUP`: exists while that backlog may have entries. Every append rewrites this key, so its revision
  *   acts as the backlog's version.
@@ -28,6 +34,30 @@ import type { Priority, Span } from '../../store/types.ts';
 /** The priorities, from highest to lowest. */
 export const PRIORITIES: readonly Priority[] = ['high', 'normal', 'low'];
 
+/**
+ * Workers of the previous release copy a job's lane wherever they move it, but never claim from a *guarded* lane, whose
+ * name ends with `+`. Those lanes have the jobs that such a worker would finish without their waits or results.
+ */
+export type Lane = Priority | `${Priority}+`;
+export const LANES: readonly Lane[] = PRIORITIES.flatMap((priority) => [priority, toGuardedLane(priority)]);
+
+export function toGuardedLane(priority: Priority = 'normal'): Lane {
+  return `${priority}+`;
+}
+
+export function isGuarded(lane: Lane | undefined): boolean {
+  return lane?.at(-1) === '+';
+}
+
+export function toPriority(lane: Lane = 'normal'): Priority {
+  return (isGuarded(lane) ? lane.slice(0, -1) : lane) as Priority;
+}
+
+/** Returns the position of a lane's priority in `PRIORITIES`. */
+export function toPriorityIndex(lane: Lane | undefined): number {
+  return PRIORITIES.indexOf(toPriority(lane));
+}
+
 /** The key prefixes of one queue. Each prefix ends with a slash. */
 export class QueueKeys {
   readonly name: string;
@@ -37,6 +67,12 @@ export class QueueKeys {
   readonly schedulerInbox: string;
   readonly delayed: string;
   readonly wakeups: string;
+  readonly checks: string;
+  readonly expiries: string;
+  readonly suspended: string;
+  readonly joins: string;
+  readonly failedChildren: string;
+  readonly results: string;
   readonly backlog: string;
   readonly backlogMarkers: string;
   readonly newSortKeys: string;
@@ -62,6 +98,12 @@ export class QueueKeys {
     this.schedulerInbox = `${root}later/`;
     this.delayed = `${this.schedulerInbox}delayed/`;
     this.wakeups = `${this.schedulerInbox}wakeups/`;
+    this.checks = `${this.schedulerInbox}checks/`;
+    this.expiries = `${this.schedulerInbox}expiries/`;
+    this.suspended = `${root}suspended/`;
+    this.joins = `${root}joins/`;
+    this.failedChildren = `${root}failed-children/`;
+    this.results = `${root}results/`;
     this.backlog = `${root}backlog/`;
     this.backlogMarkers = `${root}backlogged/`;
     this.newSortKeys = `${root}moved/`;
@@ -92,8 +134,8 @@ export class QueueKeys {
     return key.startsWith(this.workers) && !key.includes('/', this.workers.length);
   }
 
-  lane(priority: Priority = 'normal'): string {
-    return `${this.readyIndex}${priority}/`;
+  lane(lane: Lane = 'normal'): string {
+    return `${this.readyIndex}${lane}/`;
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * A *sort key* orders a job among the waiting jobs. It consists of a timestamp, a separator and a unique suffix. With
  * the separator `_`, the job is delayed until that time. With `-`, the timestamp only determines the order, so that a
- * producer with a fast clock does not delay its jobs.
+ * producer with a fast clock does not delay its jobs. With `_~`, the job is suspended until that time at the latest.
  */
 import type { Clock } from '../../support/clock.ts';
 
@@ -36,6 +36,11 @@ export class SortKeyGenerator {
     return `${formatTime(this.#lastTimestampMs)}-${this.nextSuffix()}`;
   }
 
+  /** Returns the sort key of a job that a message or a child may wake before `dueMs`, which may be infinite. */
+  createSuspension(dueMs: number): string {
+    return `${formatTime(dueMs)}_~${this.nextSuffix()}`;
+  }
+
   nextSuffix(): string {
     if (this.#processId === '') {
       const random = Math.floor(this.#clock.random() * 36 ** PROCESS_DIGITS);
@@ -63,6 +68,15 @@ export function parseTimestamp(sortKey: string): number {
 /** Returns when the job may start, or 0 if it need not wait. */
 export function parseDueMs(sortKey: string): number {
   return sortKey[TIME_DIGITS] === '_' ? parseTimestamp(sortKey) : 0;
+}
+
+export function isSuspension(sortKey: string): boolean {
+  return sortKey[TIME_DIGITS + 1] === '~';
+}
+
+/** Whether a job is suspended without a deadline. */
+export function isNeverDue(sortKey: string): boolean {
+  return sortKey.startsWith(formatTime(Number.POSITIVE_INFINITY));
 }
 
 /** Fibonacci hashing spreads a producer's jobs evenly, even if its counter advances by more than one per job. */

@@ -10,6 +10,7 @@ import type { Entry, RangeResult, Span } from '../../store/types.ts';
 /** Maximum bytes in a transaction of several jobs. The request size limit is 1.5 MiB. */
 export const MAX_BATCH_BYTES = 1_000_000;
 const MAX_FLAT_OPERATIONS = 16;
+const MAX_READS = 128;
 
 /** Builds a nested transaction. */
 export function when(
@@ -57,6 +58,17 @@ export async function readAtomically(
   reads: readonly Operation[],
 ): Promise<readonly RangeResult[]> {
   return (await retryUntilAnswered(context, signal, () => context.store.txn([], reads, [], { signal }))).read;
+}
+
+/** Like `readAtomically` for any number of reads. A later read may see a later revision. */
+export async function readInBatches(
+  context: RecipeContext,
+  signal: AbortSignal,
+  reads: readonly Operation[],
+): Promise<RangeResult[]> {
+  const results: RangeResult[] = [];
+  for (const batch of chunk(reads, MAX_READS)) results.push(...(await readAtomically(context, signal, batch)));
+  return results;
 }
 
 /**

@@ -6,7 +6,7 @@
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
 import type { Entry } from '../../store/types.ts';
 import { type JobEntry, parseEntry } from '../layout/entries.ts';
-import { PRIORITIES } from '../layout/keys.ts';
+import { toPriorityIndex } from '../layout/keys.ts';
 import { formatTime } from '../layout/sort-keys.ts';
 import type { WorkerScope } from './maintenance-task.ts';
 
@@ -40,7 +40,7 @@ export async function findJobsToExpedite({ context, keys, signal }: WorkerScope,
     for (const storedEntry of page.entries) {
       const entry = parseEntry(storedEntry);
       const group = groupToJoin(entry);
-      const rank = PRIORITIES.indexOf(entry.priority ?? 'normal');
+      const rank = toPriorityIndex(entry.priority);
       // Jobs with no group to join are bucketed by priority. The slash avoids collisions with encoded group names.
       const bucketName = group ?? `${rank}/${entry.group === undefined ? 'ungrouped' : 'retry'}`;
       const bucket = buckets.get(bucketName) ?? {

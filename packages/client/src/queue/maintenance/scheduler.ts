@@ -1,6 +1,6 @@
 /**
  * Promotes delayed jobs (moves them to the ready index) when they are due. Also handles wake-ups, which are stored
- * requests to admit more jobs from a group's backlog. A `FolderCursor` pages through the keys with one prefix.
+ * requests to admit more jobs from a group's backlog, and the checks and expiries of `waits/`. A `FolderCursor` pages through the keys with one prefix.
  */
 
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
@@ -8,10 +8,13 @@ import { del, type Operation } from '../../store/operations.ts';
 import type { Entry } from '../../store/types.ts';
 import { BatchScale } from '../batch-scale.ts';
 import { FolderCursor, readPages } from '../layout/cursor.ts';
-import { parseEntry, parseObject, putEntry } from '../layout/entries.ts';
+import { parseEntry, putEntry } from '../layout/entries.ts';
 import { joinGroup, MAX_GROUP_CONCURRENCY, type WakeUp } from '../layout/groups.ts';
+import { parseObject } from '../layout/payloads.ts';
+import { deleteExpiredResult } from '../layout/results.ts';
 import { extractSortKey, parseDueMs } from '../layout/sort-keys.ts';
 import { chunk, isUnchanged, packOperations } from '../layout/transactions.ts';
+import { buildChecks } from '../waits/checks.ts';
 import { Admission } from '../worker/admission.ts';
 import { startMaintenanceTask, type WorkerScope, watchPuts } from './maintenance-task.ts';
 import { findJobsToExpedite, groupToJoin } from './overdue.ts';
@@ -22,6 +25,8 @@ import { findJobsToExpedite, groupToJoin } from './overdue.ts';
  */
 const MAX_PROMOTIONS = 64;
 const MAX_WAKE_UPS = 40;
+const MAX_CHECKS = 64;
+const MAX_EXPIRIES = 64;
 /** How far ahead each read looks for due jobs. An idle scheduler also polls at this interval. */
 const LOOKAHEAD_MS = 60_000;
 /**
@@ -52,6 +57,8 @@ class Scheduler {
   readonly #admission: Admission;
   readonly #delayedCursor: FolderCursor;
   readonly #wakeUpCursor: FolderCursor;
+  readonly #checkCursor: FolderCursor;
+  readonly #expiryCursor: FolderCursor;
   /** When the next scan for overdue jobs may start, by the monotonic clock. */
   #nextScanMs = 0;
 
@@ -60,27 +67,37 @@ class Scheduler {
     this.#admission = new Admission(scope.context, scope.keys, scope.sortKeys);
     this.#delayedCursor = new FolderCursor(scope.keys.delayed);
     this.#wakeUpCursor = new FolderCursor(scope.keys.wakeups);
+    this.#checkCursor = new FolderCursor(scope.keys.checks);
+    this.#expiryCursor = new FolderCursor(scope.keys.expiries);
   }
 
   /** Returns the delay in milliseconds until the next step, or `'again'` to continue immediately. */
   async step(): Promise<number | 'again'> {
-    const { context, signal } = this.#scope;
+    const { context, keys, signal } = this.#scope;
     const toMs = context.clock.wallMs() + LOOKAHEAD_MS;
     const pages = await readPages(context, signal, [
       { cursor: this.#delayedCursor, limit: this.scale.apply(MAX_PROMOTIONS), toMs },
       { cursor: this.#wakeUpCursor, limit: this.scale.apply(MAX_WAKE_UPS) },
+      { cursor: this.#checkCursor, limit: this.scale.apply(MAX_CHECKS) },
+      { cursor: this.#expiryCursor, limit: this.scale.apply(MAX_EXPIRIES), toMs },
     ]);
     const nowMs = context.clock.wallMs();
     const getDueMs = ({ key }: Entry): number => parseDueMs(extractSortKey(key));
-    const [dueJobs = [], wakeUps = []] = pages.map(({ entries }) =>
+    const [dueJobs = [], wakeUps = [], checks = [], expiries = []] = pages.map(({ entries }) =>
       entries.filter((entry) => getDueMs(entry) <= nowMs),
     );
-    if (dueJobs.length + wakeUps.length === 0) {
+    if (dueJobs.length + wakeUps.length + checks.length + expiries.length === 0) {
       return Math.min(toMs, ...pages.flatMap(({ entries }) => entries.map(getDueMs))) - nowMs;
     }
     const commitResults = await Promise.all([
       dueJobs.length > 0 && this.#commitOnce(dueJobs, this.#buildPromotions(dueJobs)),
       wakeUps.length > 0 && this.#handleWakeUps(wakeUps),
+      checks.length > 0 && buildChecks(this.#scope, checks).then((operations) => this.#commitOnce(checks, operations)),
+      expiries.length > 0 &&
+        this.#commitOnce(
+          expiries,
+          expiries.map((expiry) => deleteExpiredResult(keys, expiry)),
+        ),
     ]);
     // Another worker committed first. Unlike `'again'`, 0 makes this worker wait for its rank-based standby delay
     // before the next step, which avoids further conflicts (see `maintenance-task.ts`).

@@ -10,6 +10,7 @@ import { BatchScale } from '../batch-scale.ts';
 import type { CallScope } from '../call-scope.ts';
 import { createJob, encodeName, type JobEntry, parseEntry, putEntry, putWaiting } from '../layout/entries.ts';
 import { putWakeUp } from '../layout/groups.ts';
+import { decodeRecord } from '../layout/payloads.ts';
 import { parseDueMs, type SortKeyGenerator } from '../layout/sort-keys.ts';
 import { MAX_BATCH_BYTES, packOperations, takeBatch, when } from '../layout/transactions.ts';
 import { Semaphore } from '../semaphore.ts';
@@ -96,9 +97,12 @@ function explain(error: unknown, { job, prefix }: FoundJob): unknown {
 function buildMoves({ keys, sortKeys }: CallScope, batch: readonly FoundJob[]): Operation[] {
   const backloggedGroups = new Set<string>();
   const moves = batch.map(({ job, sortKey, isInBacklog = false, conditions, removal }) => {
-    const { value, attempt, crashes, error, ...fields } = job;
-    const { turn } = job;
-    const created = createJob(keys, { ...fields, sortKey, json: JSON.stringify(value ?? null) }, false);
+    const { value, attempt, crashes, error, turn } = job;
+    const created = createJob(
+      keys,
+      { ...job, ...decodeRecord(job), sortKey, json: JSON.stringify(value ?? null) },
+      false,
+    );
     const entry: JobEntry = {
       ...created.entry,
       // The list that names the slot is stored under the group's whole name, even if that is long.

@@ -1,9 +1,10 @@
 /** Implements the `replace` option of a queue's `add`. Each batch of such calls needs several requests. */
 import { type RecipeContext, retryUntilAnswered } from '../../recipes/shared/context.ts';
-import { get } from '../../store/operations.ts';
+import { del, get } from '../../store/operations.ts';
 import { createCallScope } from '../call-scope.ts';
 import { type FoundJobs, JobLookup, MAX_REMOVALS_PER_TXN, mergeRemovals } from '../control/lookup.ts';
-import { hasBegunSteps } from '../layout/entries.ts';
+import { hasBegunSteps } from '../layout/payloads.ts';
+import { resultPrefix } from '../layout/results.ts';
 import type { SortKeyGenerator } from '../layout/sort-keys.ts';
 import { isUnchanged, readAtomically, takeBatch } from '../layout/transactions.ts';
 import type { AddRequest, Producer } from './producer.ts';
@@ -47,7 +48,15 @@ export async function replaceJobs(
       const { conditions, operations } = mergeRemovals(replaced);
       const isIdUnchanged = isUnchanged(job.idKey as string, dedupReads[index]?.entries[0]);
       const excess = replaced.slice(MAX_REMOVALS_PER_TXN);
-      return { job, isNew, excess, conditions: [isIdUnchanged, ...conditions], operations };
+      // An earlier job's result must not pass for that of the new job.
+      const deleteResults = del({ prefix: resultPrefix(keys, job.id) });
+      return {
+        job,
+        isNew,
+        excess,
+        conditions: [isIdUnchanged, ...conditions],
+        operations: [...operations, deleteResults],
+      };
     });
     const crowded = plans.find(({ excess }) => excess.length > 0);
     if (crowded !== undefined) {
@@ -75,9 +84,9 @@ export async function replaceJobs(
 
 /** A job that has begun a step runs to its end (Q15 in SPEC.md). */
 function selectReplaced(found: FoundJobs): { replaced: Parameters<typeof mergeRemovals>[0]; isNew: boolean } {
-  const waiting = found.waiting.filter(({ view }) => !hasBegunSteps(view.trace));
+  const waiting = found.waiting.filter(({ view }) => !hasBegunSteps(view));
   const running = found.running.flatMap(({ view, supersession }) =>
-    supersession === null || hasBegunSteps(view.trace) ? [] : { removal: supersession },
+    supersession === null || hasBegunSteps(view) ? [] : { removal: supersession },
   );
   return { replaced: [...waiting, ...running], isNew: waiting.length === 0 };
 }

@@ -1,19 +1,47 @@
 /**
- * The steps of one job, as its attempt knows them (Q14 in SPEC.md). They are stored inside the job's payload, so whatever
- * deletes the job deletes them, and the claim that reads the payload reads them too.
+ * The workflow of one job, as its attempt knows it (Q14 in SPEC.md). It is stored inside the job's payload, so whatever
+ * deletes the job deletes it, and the claim that reads the payload reads it too.
  */
 import { type RecipeContext, retryUntilAnswered } from '../../recipes/shared/context.ts';
-import { type Condition, del, get, put } from '../../store/operations.ts';
+import { type Condition, del, get, type Operation, put } from '../../store/operations.ts';
 import { transact } from '../../store/transact.ts';
 import type { Entry, FinishedStep, Transaction } from '../../store/types.ts';
-import { ClientError, misuseError } from '../../support/error.ts';
+import { ClientError } from '../../support/error.ts';
 import { replacedKey } from '../layout/claims.ts';
-import { formatJob, hasBegunSteps, parseOriginalSortKey, parsePayload, type StoredSteps } from '../layout/entries.ts';
-import { compare, when } from '../layout/transactions.ts';
+import { countAttempts, forgiveAttempts, parseOriginalSortKey } from '../layout/entries.ts';
+import {
+  checkWorkflowLength,
+  createWorkflow,
+  findLane,
+  parseRecord,
+  rewriteRecord,
+  type Workflow,
+} from '../layout/payloads.ts';
+import { compare, packOperations, when } from '../layout/transactions.ts';
 import type { ClaimedJob } from '../worker/rounds.ts';
 
-/** Each commit rewrites the whole payload. */
-const MAX_LOG_LENGTH = 64_000;
+/** Returns the changed workflow and what commits with it, or null if the workflow has this change already. */
+export type Change = (
+  workflow: Workflow,
+) => { readonly workflow: Workflow; readonly operations?: readonly Operation[] | undefined } | null;
+
+/** The errors of the changes that would make the workflow too long. The other changes are stored without them. */
+type Refusals = ReadonlyMap<Change, unknown>;
+
+/** The first result under a name is final. */
+export function addStep(step: FinishedStep): Change {
+  return (workflow) => (findStep(workflow, step.name) ? null : { workflow: withStep(workflow, step) });
+}
+
+export function findStep({ steps }: Workflow, name: string): FinishedStep | undefined {
+  return steps.find((step) => step.name === name);
+}
+
+/** Only a job whose result is kept has a history, so no other stores the times. */
+export function withStep(workflow: Workflow, { startedMs, finishedMs, ...step }: FinishedStep): Workflow {
+  const times = workflow.keepMs === undefined ? {} : { startedMs, finishedMs };
+  return { ...workflow, steps: [...workflow.steps, { ...step, ...times }] };
+}
 
 export class StepLog {
   /** Whether a transaction has committed `job.done`. */
@@ -21,55 +49,55 @@ export class StepLog {
   readonly #context: RecipeContext;
   readonly #job: ClaimedJob;
   readonly #held: Condition;
-  /** What the payload has at `#version`, or will have after the first write. */
-  #stored: StoredSteps;
+  /** What the payload has at `#version`. */
+  #workflow: Workflow;
   #version: number;
-  #unsaved: FinishedStep[] = [];
-  #nextSave: Promise<void> | null = null;
-  #lastSave: Promise<unknown> = Promise.resolve();
-  #openTransactions = 0;
+  #nextWrite: { readonly changes: Change[]; readonly refusals: Promise<Refusals> } | null = null;
+  #lastWrite: Promise<unknown> = Promise.resolve();
+  #isInTransaction = false;
 
   constructor(context: RecipeContext, job: ClaimedJob, held: Condition) {
-    const { trace } = job.payload;
     this.#context = context;
     this.#job = job;
     this.#held = held;
-    this.#stored = hasBegunSteps(trace)
-      ? trace
-      : { parent: trace, origin: parseOriginalSortKey(job.entry.job), steps: [] };
+    this.#workflow = job.payload.workflow ?? createWorkflow(parseOriginalSortKey(job.entry.job));
     this.#version = job.storedPayload.version;
   }
 
-  get origin(): string {
-    return this.#stored.origin;
+  get workflow(): Workflow {
+    return this.#workflow;
   }
 
-  get steps(): readonly FinishedStep[] {
-    return this.#stored.steps;
+  get version(): number {
+    return this.#version;
   }
 
-  get isStored(): boolean {
-    return hasBegunSteps(this.#job.payload.trace) || this.#version > this.#job.storedPayload.version;
+  /** Takes over what others have written, such as a message. */
+  observe(payload: Entry): void {
+    this.#adopt(parseRecord(payload).workflow ?? this.#workflow, payload.version);
   }
 
-  find(name: string): FinishedStep | undefined {
-    return this.steps.find((step) => step.name === name);
-  }
-
-  /** One write is in flight at a time. The steps that end meanwhile share the next. */
-  save(steps: readonly FinishedStep[]): Promise<void> {
-    this.#unsaved.push(...steps);
-    if (this.#nextSave === null) {
-      this.#nextSave = this.#lastSave.then(() => {
-        this.#nextSave = null;
-        return this.#write(this.#unsaved.splice(0));
-      });
-      this.#lastSave = this.#nextSave.catch(() => undefined);
+  /**
+   * One write is in flight at a time, and the changes that come meanwhile share the next. Without a change, it only
+   * marks the job as begun, and raises the version.
+   */
+  async save(change: Change = (workflow) => ({ workflow })): Promise<void> {
+    if (this.#nextWrite === null) {
+      const changes: Change[] = [];
+      this.#nextWrite = { changes, refusals: this.#enqueue(changes) };
     }
-    return this.#nextSave;
+    this.#nextWrite.changes.push(change);
+    const refusals = await this.#nextWrite.refusals;
+    if (refusals.has(change)) throw refusals.get(change);
   }
 
-  /** Commits the writes of `run` together with the step that it returns. The log must be stored already. */
+  /** For a change whose operations may fill a transaction. */
+  async saveAlone(change: Change): Promise<void> {
+    const refusals = await this.#enqueue([change]);
+    if (refusals.has(change)) throw refusals.get(change);
+  }
+
+  /** Commits the writes of `run` together with the step that it returns. The job must have begun, and commits take turns. */
   async commit(name: string, run: (t: Transaction) => Promise<FinishedStep>, signal: AbortSignal): Promise<void> {
     const { key } = this.#job.storedPayload;
     const work = async (t: Transaction) => {
@@ -78,86 +106,119 @@ export class StepLog {
       signal.throwIfAborted();
       t.include(this.#held);
       // Without a payload, the function has included `job.done`, or `held` is false.
-      const stored = withSteps(payload === null ? this.#stored : parseSteps(payload), [step]);
-      if (payload !== null) t.put(key, this.#format(stored));
-      return { stored, version: payload?.version };
+      const workflow = withStep((payload && parseRecord(payload).workflow) ?? this.#workflow, step);
+      if (payload === null) return { workflow };
+      checkWorkflowLength(workflow);
+      t.put(key, this.#format(workflow));
+      return { workflow, version: payload.version };
     };
-    this.#openTransactions++;
+    this.#isInTransaction = true;
     try {
-      const { stored, version } = await transact(this.#context, null, work, { signal });
+      const { workflow, version } = await transact(this.#context, null, work, { signal });
       this.isJobDone ||= version === undefined;
-      this.#adopt(stored, (version ?? this.#version) + 1);
+      this.#adopt(workflow, (version ?? this.#version) + 1);
     } catch (error) {
-      // This write reveals whether the commit was applied, and keeps it from being applied later.
-      await this.save([]);
-      if (this.find(name) === undefined) throw error;
+      // This write reveals whether the commit was applied, and keeps it from being applied later. If it fails itself, as
+      // it does after `job.done`, the commit's own outcome stands.
+      await this.save().catch(() => undefined);
+      if (findStep(this.#workflow, name) === undefined) throw error;
     } finally {
-      this.#openTransactions--;
+      this.#isInTransaction = false;
     }
   }
 
   /** Resolves with the job and all its stored steps, once no write of this attempt can be applied any more. */
   async settle(): Promise<ClaimedJob> {
-    if (this.#openTransactions > 0) this.save([]).catch(() => undefined);
-    await this.#lastSave;
+    if (this.#isInTransaction) this.save().catch(() => undefined);
+    await this.#lastWrite;
     const job = this.#job;
-    if (!this.isStored) return job;
-    const bytes = job.storedPayload.bytes.length + JSON.stringify(this.#stored).length;
-    return { ...job, entry: { ...job.entry, bytes }, payload: { ...job.payload, trace: this.#stored } };
+    const workflow = this.#workflow;
+    if (!workflow.hasBegun) return job;
+    const payload = { ...job.payload, workflow };
+    const bytes = job.storedPayload.bytes.length + JSON.stringify(workflow).length;
+    const entry = forgiveAttempts(job.entry, this.#countAttemptsBeforeStep(workflow));
+    return { ...job, entry: { ...entry, bytes, priority: findLane(payload) }, payload };
   }
 
-  /** Afterwards the payload has these steps, and a higher version than before the call. */
-  async #write(steps: readonly FinishedStep[]): Promise<void> {
+  #enqueue(changes: readonly Change[]): Promise<Refusals> {
+    const refusals = this.#lastWrite.then(() => {
+      if (this.#nextWrite?.changes === changes) this.#nextWrite = null;
+      return this.#write(changes);
+    });
+    this.#lastWrite = refusals.catch(() => undefined);
+    return refusals;
+  }
+
+  /** Afterwards the payload has the changes that were not refused, and a higher version than before the call. */
+  async #write(changes: readonly Change[]): Promise<Refusals> {
     const { storedPayload, claimList, position } = this.#job;
     const { key } = storedPayload;
-    for (;;) {
-      const stored = withSteps(this.#stored, steps);
+    for (let mayBeApplied = false; ;) {
+      const { workflow, operations, refusals } = applyChanges({ ...this.#workflow, hasBegun: true }, changes);
       const version = this.#version;
       const conditions = [this.#held, compare(key, 'version', 'equal', version)];
       // A job that has begun a step runs to its end, even if `replace` has come first.
-      const writes = [put(key, this.#format(stored)), del(replacedKey(claimList.key, position))];
+      const writes = [put(key, this.#format(workflow)), del(replacedKey(claimList.key, position)), ...operations];
+      let sentCount = 0;
       const { succeeded, read } = await retryUntilAnswered(
         this.#context,
         claimList.registration.heldKey.leaseLostSignal,
-        (limits) => this.#context.store.txn(conditions, writes, [when([this.#held], [get(key)])], limits),
+        (limits) => {
+          mayBeApplied ||= ++sentCount > 1;
+          return this.#context.store.txn(conditions, writes, [when([this.#held], [get(key)])], limits);
+        },
       );
-      if (succeeded) return this.#adopt(stored, version + 1);
-      // Either the response to this write was lost, or a transaction of this attempt came first.
+      if (succeeded) {
+        this.#adopt(workflow, version + 1);
+        return refusals;
+      }
+      // Either the response to this write was lost, or a message or a transaction of this attempt came first.
       const payload = read[0]?.entries[0];
-      if (payload === undefined)
-        throw new ClientError(
-          'Conflict',
-          'notApplied',
-          'This attempt no longer holds its job, so it stores no more steps.',
-        );
-      this.#adopt(parseSteps(payload), payload.version);
-      if (steps.length > 0 && steps.every(({ name }) => this.find(name) !== undefined)) return;
+      if (payload === undefined) {
+        const message = 'This attempt no longer holds its job, so it stores no more steps.';
+        throw new ClientError('Conflict', mayBeApplied ? 'unknown' : 'notApplied', message);
+      }
+      this.observe(payload);
+      if (changes.every((change) => change(this.#workflow) === null)) return new Map();
     }
   }
 
-  #adopt(stored: StoredSteps, version: number): void {
+  #adopt(workflow: Workflow, version: number): void {
     if (version <= this.#version) return;
-    this.#stored = stored;
+    this.#workflow = workflow;
     this.#version = version;
   }
 
-  #format(trace: StoredSteps): string {
-    if (JSON.stringify(trace).length > MAX_LOG_LENGTH) {
-      const problem = `The results of this job's steps exceed ${MAX_LOG_LENGTH} characters as JSON`;
-      throw misuseError(`${problem}. Store a large result elsewhere, and return a reference to it.`);
-    }
-    // The payload is parsed again, because the handler may have changed its value.
-    const { value, ...metadata } = parsePayload(this.#job.entry.job, this.#job.storedPayload);
-    return formatJob({ ...metadata, trace }, JSON.stringify(value));
+  /** The stored payload is parsed again, because the handler may have changed its value. */
+  #format(workflow: Workflow): string {
+    const attemptsBeforeStep = this.#countAttemptsBeforeStep(workflow);
+    return rewriteRecord(this.#job.storedPayload, { workflow, attemptsBeforeStep });
+  }
+
+  #countAttemptsBeforeStep({ steps }: Workflow): number | undefined {
+    const { entry, payload } = this.#job;
+    const hasProgressed = steps.length > (payload.workflow?.steps.length ?? 0);
+    return hasProgressed ? countAttempts(entry) || undefined : payload.attemptsBeforeStep;
   }
 }
 
-function parseSteps(payload: Entry): StoredSteps {
-  return payload.json<{ trace: StoredSteps }>().trace;
-}
-
-/** The first result under a name is final. */
-function withSteps(stored: StoredSteps, steps: readonly FinishedStep[]): StoredSteps {
-  const names = new Set(stored.steps.map(({ name }) => name));
-  return { ...stored, steps: [...stored.steps, ...steps.filter(({ name }) => !names.has(name))] };
+function applyChanges(
+  before: Workflow,
+  changes: readonly Change[],
+): { workflow: Workflow; operations: readonly Operation[]; refusals: Refusals } {
+  let workflow = before;
+  const operations: Operation[] = [];
+  const refusals = new Map<Change, unknown>();
+  for (const change of changes) {
+    const changed = change(workflow);
+    if (changed === null) continue;
+    try {
+      checkWorkflowLength(changed.workflow);
+      workflow = changed.workflow;
+      operations.push(...(changed.operations ?? []));
+    } catch (error) {
+      refusals.set(change, error);
+    }
+  }
+  return { workflow, operations: packOperations(operations), refusals };
 }

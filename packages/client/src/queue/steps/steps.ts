@@ -1,49 +1,115 @@
-/** Runs or replays the steps of one attempt (Q14 and Q15 in SPEC.md). `step-log.ts` stores their results. */
-import { checkName, toJson } from '../../recipes/shared/arguments.ts';
+/**
+ * Runs or replays the steps and waits of one attempt (Q14 to Q16 in SPEC.md). `step-log.ts` stores their results, and
+ * `waits/open-waits.ts` finishes the waits.
+ */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { toJson } from '../../recipes/shared/arguments.ts';
 import { errorText } from '../../recipes/shared/error-text.ts';
 import { findObserver } from '../../store/simulator.ts';
 import type { FinishedStep, StepContext, Transaction } from '../../store/types.ts';
-import { misuseError } from '../../support/error.ts';
+import { ClientError, misuseError } from '../../support/error.ts';
 import { checkFunction } from '../../support/options.ts';
 import { inStepSpan } from '../../telemetry/jobs.ts';
-import type { StepLog } from './step-log.ts';
+import { checkStepName } from '../arguments.ts';
+import { assertInvariant } from '../invariant.ts';
+import { MAX_STEPS, type Wait } from '../layout/payloads.ts';
+import { Semaphore } from '../semaphore.ts';
+import { type NewWait, OpenWaits, type WaitOwner } from '../waits/open-waits.ts';
+import type { Attempt } from '../worker/attempt.ts';
+import { addStep, findStep, type StepLog } from './step-log.ts';
+import { StepOrder } from './step-order.ts';
 
-const MAX_STEPS = 200;
-const MAX_NAME_LENGTH = 100;
-
-interface AttemptState {
-  readonly job: { readonly payload: { readonly id: string } };
-  readonly postponedMs: number | null;
-  readonly hasHandlerEnded: boolean;
+interface StepCall {
+  readonly steps: Steps;
+  readonly name: string;
+  isRunning: boolean;
 }
 
-export class Steps {
+/** The step whose function has started the current code. */
+const enclosingStep = new AsyncLocalStorage<StepCall>();
+
+/** Each is a new promise, so that whatever waits for it can be collected. */
+const never = (): Promise<never> => new Promise(() => undefined);
+
+export class Steps implements WaitOwner {
   readonly log: StepLog;
-  readonly #attempt: AttemptState;
+  readonly #attempt: Attempt;
   readonly #signal: AbortSignal;
-  /** The names of the stored steps, and of those that this attempt has called. */
+  readonly #order: StepOrder;
+  /** Parallel transactions would conflict on the job's payload. */
+  readonly #transactionTurns = new Semaphore(1);
+  /** Null until the handler calls a wait. */
+  #waits: OpenWaits | null = null;
+  /** The names of the stored steps and waits, and of those that this attempt has called. */
   readonly #knownNames: Set<string>;
   readonly #usedNames = new Set<string>();
   readonly #running = new Set<Promise<unknown>>();
   /** The first failure of a step. The handler may catch it, but no step starts afterwards, and the attempt fails. */
   #failure: { readonly name: string; readonly error: unknown; isHidden: boolean } | null = null;
 
-  constructor(log: StepLog, attempt: AttemptState, signal: AbortSignal) {
+  constructor(log: StepLog, attempt: Attempt, signal: AbortSignal) {
+    const { steps, waits } = log.workflow;
     this.log = log;
     this.#attempt = attempt;
     this.#signal = signal;
-    this.#knownNames = new Set(log.steps.map(({ name }) => name));
+    this.#order = new StepOrder(attempt.queue.context.clock);
+    this.#knownNames = new Set([...steps, ...waits].map(({ name }) => name));
   }
 
   step(name: string, run: (step: StepContext) => unknown): Promise<unknown> {
-    return this.#track(name, run, async () => {
-      const idempotencyKey = `${this.log.origin}/${encodeURIComponent(name)}`;
-      await this.log.save([await this.#call(name, () => run({ idempotencyKey, signal: this.#signal }))]);
-    });
+    const execute = async (): Promise<void> => {
+      const idempotencyKey = `${this.log.workflow.origin}/${encodeURIComponent(name)}`;
+      const step = await this.#call(name, () => run({ idempotencyKey, signal: this.#signal }));
+      try {
+        await this.log.save(addStep(withJsonValue(step)));
+      } catch (error) {
+        if (!(error instanceof ClientError) || !['Misused', 'TooLarge'].includes(error.code)) throw error;
+        const problem = `The step "${name}" has run, but its result cannot be stored, so \`retry\` runs it again`;
+        throw this.#attempt.failFinally(misuseError(`${problem}. ${error.message}`));
+      }
+    };
+    return this.#runStep(name, run, () => this.#start(name, execute));
   }
 
   transact(name: string, run: (t: Transaction) => unknown): Promise<unknown> {
-    return this.#track(name, run, () => this.log.commit(name, (t) => this.#call(name, () => run(t)), this.#signal));
+    const work = async (t: Transaction) => withJsonValue(await this.#call(name, () => run(t)));
+    const execute = () => this.log.commit(name, work, this.#signal);
+    return this.#runStep(name, run, () => this.#transactionTurns.run(this.#signal, () => this.#start(name, execute)));
+  }
+
+  /** `describe` is called only if no attempt has stored this wait. Only that write and the delivery count as running. */
+  wait(name: string, type: Wait['type'], describe: () => NewWait): Promise<unknown> {
+    if (this.#isAbandoned()) return never();
+    const waits = (this.#waits ??= new OpenWaits(this.#attempt, this));
+    const deliver = () => this.#track(name, this.#deliver(name));
+    const open = async (): Promise<{ value: Promise<unknown> }> => {
+      if (!this.#begin(name)) return { value: deliver() };
+      const { finished } = await waits.open(name, type, describe);
+      return { value: finished.then(deliver) };
+    };
+    const result = this.#track(name, open())
+      .then(({ value }) => value)
+      .then((value) => (this.#attempt.hasEnded ? never() : value));
+    // Like a step's, the failure of a wait that nobody awaits yet must not end the process.
+    result.catch(() => undefined);
+    return result;
+  }
+
+  get isBusy(): boolean {
+    return this.#running.size > 0;
+  }
+
+  get mayStore(): boolean {
+    return this.#failure === null && !this.#signal.aborted && !this.log.isJobDone;
+  }
+
+  onWaitFailed(error: unknown): void {
+    if (!this.#attempt.hasEnded) this.#failure ??= { name: '', error, isHidden: false };
+  }
+
+  /** Call it when the handler ends. */
+  onHandlerActive(): void {
+    this.#waits?.onHandlerActive();
   }
 
   /** A step that returns after `postpone` would be stored as finished, although it has put its work off. */
@@ -52,13 +118,16 @@ export class Steps {
     throw misuseError('postpone was called while a step runs. Throw to repeat a step, or postpone after it has ended.');
   }
 
-  /** Waits for the steps that the handler has left running. Rejects if the handler or a step has failed. */
-  async finish(handlerResult: PromiseSettledResult<unknown>): Promise<void> {
+  /**
+   * Waits for the steps that the handler has left running. Rejects if the handler or a step has failed. `handlerResult`
+   * is null if the handler still waits.
+   */
+  async finish(handlerResult: PromiseSettledResult<unknown> | null): Promise<void> {
     const failure = this.#failure;
     await Promise.allSettled(this.#running);
-    if (failure !== null)
+    if (failure !== null && handlerResult !== null)
       failure.isHidden ||= handlerResult.status === 'fulfilled' || handlerResult.reason !== failure.error;
-    else if (handlerResult.status === 'rejected') throw handlerResult.reason;
+    else if (handlerResult?.status === 'rejected') throw handlerResult.reason;
     if (this.#failure !== null) throw this.#failure.error;
   }
 
@@ -69,45 +138,80 @@ export class Steps {
     return `${rule}. To go on, let the step return a refusal as a value. Its error: ${errorText(error)}`;
   }
 
-  #track(name: string, run: unknown, execute: () => Promise<void>): Promise<unknown> {
-    const result = this.#replayOrExecute(name, run, execute).catch((error: unknown) => {
+  #runStep(name: string, run: unknown, execute: () => Promise<void>): Promise<unknown> {
+    const replayOrExecute = async (): Promise<unknown> => {
+      const isNew = this.#begin(name);
+      checkFunction(run, 'The second argument of a step');
+      if (isNew) {
+        this.#checkIsNoWait(name);
+        // The origin is stored before the first function runs, so that the idempotency keys survive `retry`.
+        // Either way the function starts later, when `#running` has this step.
+        await (this.log.workflow.hasBegun ? Promise.resolve() : this.log.save());
+        await execute();
+      }
+      return this.#deliver(name);
+    };
+    return this.#isAbandoned() ? never() : this.#track(name, replayOrExecute());
+  }
+
+  /** Whether a call comes from a suspended handler, or from a branch that has lost a race against the handler's end. */
+  #isAbandoned(): boolean {
+    this.onHandlerActive();
+    return this.#waits !== null && this.#attempt.hasEnded;
+  }
+
+  #track<Result>(name: string, work: Promise<Result>): Promise<Result> {
+    const result = work.catch((error: unknown) => {
       this.#failure ??= { name: String(name), error, isHidden: false };
       throw error;
     });
     this.#running.add(result);
-    const untrack = () => void this.#running.delete(result);
+    const untrack = () => {
+      this.#running.delete(result);
+      this.#waits?.onActivity();
+    };
     result.then(untrack, untrack);
     return result;
   }
 
-  async #replayOrExecute(name: string, run: unknown, execute: () => Promise<void>): Promise<unknown> {
+  /** Returns false if the step has finished in an earlier attempt. */
+  #begin(name: string): boolean {
     if (this.#failure !== null) this.#failure.isHidden = true;
-    this.#checkCall(name, run);
+    this.#checkCall(name);
     this.#usedNames.add(name);
-    if (this.log.find(name) === undefined) {
-      this.#checkMayStart();
-      if (this.#knownNames.add(name).size > MAX_STEPS)
-        throw misuseError(`A job may have at most ${MAX_STEPS} steps. Add a job for each item instead.`);
-      // The origin is stored before the first function runs, so that the idempotency keys survive `retry`.
-      // Either way the function starts later, when `#running` has this step.
-      await (this.log.isStored ? Promise.resolve() : this.log.save([]));
-      this.#checkMayStart();
-      await this.#observe(name, execute);
-    }
-    return structuredClone(this.log.find(name)?.value);
+    if (findStep(this.log.workflow, name) !== undefined) return false;
+    this.#checkMayStart();
+    if (this.#knownNames.add(name).size > MAX_STEPS)
+      throw misuseError(`A job may have at most ${MAX_STEPS} steps and waits. Add a job for each item instead.`);
+    return true;
   }
 
-  #checkCall(name: string, run: unknown): void {
-    checkName(name, 'A step');
-    checkFunction(run, 'The second argument of a step');
-    if (name.length > MAX_NAME_LENGTH)
-      throw misuseError(`A step's name has ${name.length} characters. Use at most ${MAX_NAME_LENGTH}.`);
+  async #deliver(name: string): Promise<unknown> {
+    const { steps } = this.log.workflow;
+    const index = steps.findIndex((step) => step.name === name);
+    assertInvariant(index >= 0, 'Q14: a step resolves only after it is stored');
+    await this.#order.awaitTurn(index);
+    return structuredClone((steps[index] as FinishedStep).value);
+  }
+
+  #checkCall(name: string): void {
+    checkStepName(name);
+    const outer = enclosingStep.getStore();
+    if (outer?.steps === this && outer.isRunning) {
+      const problem = `"${name}" is called inside the step "${outer.name}", which a replay does not run again`;
+      throw misuseError(`${problem}. Call steps and waits from the handler, or use a plain function here.`);
+    }
     if (this.#attempt.hasHandlerEnded)
       throw misuseError(`The step "${name}" starts after its handler has ended. Await each step.`);
     if (this.#attempt.postponedMs !== null)
       throw misuseError(`The step "${name}" follows postpone, which does not wait. Return after postpone.`);
     if (this.#usedNames.has(name))
       throw misuseError(`The step "${name}" is used twice. In a loop, put the item's id into the name.`);
+  }
+
+  #checkIsNoWait(name: string): void {
+    const wait = this.log.workflow.waits.find((each) => each.name === name);
+    if (wait !== undefined) throw misuseError(`"${name}" began as ${wait.type}, and is now a step. Use a new name.`);
   }
 
   #checkMayStart(): void {
@@ -117,25 +221,39 @@ export class Steps {
       throw misuseError('A step follows the commit of job.done. Include job.done in the last step.');
   }
 
-  async #observe(name: string, execute: () => Promise<void>): Promise<void> {
+  async #start(name: string, execute: () => Promise<void>): Promise<void> {
+    this.#checkMayStart();
     const { id } = this.#attempt.job.payload;
     const observer = findObserver();
     observer?.report(`starts step "${name}" of job ${id}`);
     try {
       await inStepSpan(name, execute);
     } catch (error) {
+      // The failure is recorded here too, before the next transaction gets its turn.
+      this.#failure ??= { name, error, isHidden: false };
       observer?.report(`fails step "${name}" of job ${id}: ${errorText(error)}`);
       throw error;
     }
     observer?.report(
-      `stores step "${name}" of job ${id} with ${JSON.stringify(this.log.find(name)?.value) ?? 'no result'}`,
+      `stores step "${name}" of job ${id} with ${JSON.stringify(findStep(this.log.workflow, name)?.value) ?? 'no result'}`,
     );
   }
 
   /** What a function returns after an abort may come from that abort, and is not its result. */
   async #call(name: string, run: () => unknown): Promise<FinishedStep> {
-    const value = await run();
-    this.#signal.throwIfAborted();
-    return value === undefined ? { name } : { name, value: JSON.parse(toJson(value)) };
+    const { clock } = this.#attempt.queue.context;
+    const startedMs = clock.wallMs();
+    const call: StepCall = { steps: this, name, isRunning: true };
+    try {
+      const value = await enclosingStep.run(call, run);
+      this.#signal.throwIfAborted();
+      return { name, value, startedMs, finishedMs: clock.wallMs() };
+    } finally {
+      call.isRunning = false;
+    }
   }
+}
+
+function withJsonValue({ value, ...step }: FinishedStep): FinishedStep {
+  return value === undefined ? step : { ...step, value: JSON.parse(toJson(value)) };
 }

@@ -4,75 +4,45 @@
  * its registration key (`heldKey`).
  */
 
-import { toJson } from '../../recipes/shared/arguments.ts';
-import { type RecipeContext, retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { errorDetails, errorText } from '../../recipes/shared/error-text.ts';
-import { callListenerSafely, TrackedSignal, warnCallbackFailed } from '../../recipes/shared/user-callbacks.ts';
-import { allOf, type Condition, createdAt, del, key, put } from '../../store/operations.ts';
+import { callListenerSafely, warnCallbackFailed } from '../../recipes/shared/user-callbacks.ts';
 import { findObserver } from '../../store/simulator.ts';
 import type { AsJson, AttemptResult, Job, WorkOptions } from '../../store/types.ts';
 import { type BackoffPolicy, backoffDelayMs } from '../../support/backoff.ts';
-import { checkedSignal } from '../../support/checked-signal.ts';
 import { Moment } from '../../support/clock.ts';
 import { toMilliseconds } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
-import { LinkedController } from '../../support/linked-controller.ts';
-import { refuseOptions } from '../../support/options.ts';
-import { makePrintable } from '../../support/printing.ts';
 import { inJobSpan, recordJobEnd } from '../../telemetry/jobs.ts';
-import type { FailedJob } from '../control/failed-jobs.ts';
 import { assertInvariant } from '../invariant.ts';
-import { cancellationKey, markerKey, progressKey, replacementNoticeKey } from '../layout/claims.ts';
-import {
-  hasBegunSteps,
-  type JobEntry,
-  jobExists,
-  parsePayload,
-  waitingSinceMs,
-  withSortKey,
-} from '../layout/entries.ts';
-import type { QueueKeys } from '../layout/keys.ts';
-import type { SortKeyGenerator } from '../layout/sort-keys.ts';
-import { StepLog } from '../steps/step-log.ts';
-import { Steps } from '../steps/steps.ts';
+import { cancellationKey, replacementNoticeKey } from '../layout/claims.ts';
+import type { Failure } from '../layout/dead-letters.ts';
+import { countAttempts, forgiveAttempts, type JobEntry, waitingSinceMs, withSortKey } from '../layout/entries.ts';
+import { hasBegunSteps } from '../layout/payloads.ts';
+import type { Suspension } from '../waits/open-waits.ts';
+import { Attempt } from './attempt.ts';
+import { complete, REMOVE } from './completion.ts';
 import type { ClaimedJob, Outcome } from './rounds.ts';
+import type { QueueScope } from './worker.ts';
 
 const DEFAULT_BACKOFF: BackoffPolicy = { initialMs: 1_000, maxMs: 3_600_000, jitter: [0.75, 1.25] };
 const DEFAULT_ATTEMPTS = 5;
 const SHORT_ERROR_LENGTH = 100;
-const REMOVE: Outcome = { type: 'remove' };
-
-interface RunningAttempt {
-  readonly job: ClaimedJob;
-  readonly controller: LinkedController;
-  readonly trackedSignal: TrackedSignal;
-  postponedMs: number | null;
-  /** Null until the handler uses a step. */
-  steps: Steps | null;
-  hasHandlerEnded: boolean;
-}
 
 export class AttemptRunner<T> {
-  readonly #context: RecipeContext;
-  readonly #keys: QueueKeys;
-  readonly #sortKeys: SortKeyGenerator;
+  readonly #queue: QueueScope;
   readonly #handler: (job: Job<T>) => unknown;
   readonly #maxAttempts: number;
   readonly #timeoutMs: number | null;
   readonly #retryCallback: WorkOptions['retry'];
   readonly #onEnd: WorkOptions<T>['onEnd'];
-  readonly #runningAttempts = new Set<RunningAttempt>();
+  readonly #runningAttempts = new Set<Attempt>();
 
   constructor(
-    context: RecipeContext,
-    keys: QueueKeys,
-    sortKeys: SortKeyGenerator,
+    queue: QueueScope,
     handler: (job: Job<T>) => unknown,
     { attempts = DEFAULT_ATTEMPTS, timeout, retry, onEnd }: WorkOptions<T>,
   ) {
-    this.#context = context;
-    this.#keys = keys;
-    this.#sortKeys = sortKeys;
+    this.#queue = queue;
     this.#handler = handler;
     this.#maxAttempts = attempts;
     this.#timeoutMs = timeout === undefined ? null : toMilliseconds(timeout, 'The option timeout of work');
@@ -101,140 +71,90 @@ export class AttemptRunner<T> {
 
   /** Runs one attempt. Never rejects (Q10 in SPEC.md). The outcome has no effect if the registration is lost. */
   async run(claimedJob: ClaimedJob): Promise<Outcome> {
-    let job = claimedJob;
-    const { attempt = 0 } = job.entry;
-    const { claimList, position } = job;
-    const { id, trace } = job.payload;
-    const isReplaced = claimList.registration.registryHasKey(replacementNoticeKey(this.#keys, claimList.key, position));
-    if ((isReplaced && !hasBegunSteps(trace)) || this.#isCancelled(job)) return REMOVE;
-    const startedAt = new Moment(this.#context.clock);
-    if (attempt >= this.#maxAttempts) {
+    const { claimList, position, payload } = claimedJob;
+    // The rescuer reads no payload, so it has charged a lost attempt without knowing whether that stored a step.
+    const entry = forgiveAttempts({ ...claimedJob.entry, waitTypes: undefined }, payload.attemptsBeforeStep);
+    const job = { ...claimedJob, entry };
+    const isReplaced = claimList.registration.registryHasKey(
+      replacementNoticeKey(this.#queue.keys, claimList.key, position),
+    );
+    if ((isReplaced && !hasBegunSteps(payload)) || this.#isCancelled(job)) return REMOVE;
+    const startedAt = new Moment(this.#queue.context.clock);
+    const usedCount = countAttempts(entry);
+    if ((entry.attempt ?? 0) >= this.#maxAttempts) {
       const error = describeExhaustion(job);
-      this.#reportAttemptEnd(job, startedAt, 'failed', error);
-      return this.#deadLetter(job, { attempts: attempt, error });
+      this.#reportAttemptEnd(job, usedCount, startedAt, 'failed', error);
+      return this.#deadLetter(job, { attempts: usedCount, error });
     }
-    const { heldKey } = job.claimList.registration;
-    const controller = new LinkedController(heldKey.signal);
-    const trackedSignal = new TrackedSignal(checkedSignal(controller, () => void heldKey.signal.aborted));
-    const running: RunningAttempt = {
-      job,
-      controller,
-      trackedSignal,
-      postponedMs: null,
-      steps: null,
-      hasHandlerEnded: false,
-    };
-    this.#runningAttempts.add(running);
-    findObserver()?.report(`works on "${this.#keys.name}": job ${job.payload.id} starts attempt ${attempt + 1}`, {
-      attemptOf: `${this.#keys.name}/${job.payload.id}`,
+    const attempt = new Attempt(this.#queue, job);
+    this.#runningAttempts.add(attempt);
+    findObserver()?.report(`works on "${this.#queue.keys.name}": job ${payload.id} starts attempt ${usedCount + 1}`, {
+      attemptOf: `${this.#queue.keys.name}/${payload.id}`,
     });
     try {
-      const span = { id, trace: hasBegunSteps(trace) ? trace.parent : trace };
-      await inJobSpan(this.#keys.name, span, () => this.#withTimeout(this.#runHandlerAndSteps(running), controller));
-      if (running.steps !== null) job = await running.steps.log.settle();
+      return await this.#runAttempt(attempt, startedAt);
+    } finally {
+      this.#runningAttempts.delete(attempt);
+      attempt.controller.release();
+    }
+  }
+
+  async #runAttempt(attempt: Attempt, startedAt: Moment): Promise<Outcome> {
+    let { job } = attempt;
+    const { heldKey } = job.claimList.registration;
+    const number = countAttempts(job.entry) + 1;
+    try {
+      const span = { id: job.payload.id, trace: job.payload.traceparent };
+      const run = () => this.#withTimeout(attempt.run(this.#handler), attempt.controller);
+      const returned = await inJobSpan(this.#queue.keys.name, span, run);
+      if (attempt.steps !== null) job = await attempt.steps.log.settle();
+      const { trackedSignal, postponedMs, suspension } = attempt;
       const isInterrupted =
-        heldKey.isLost || trackedSignal.mayHaveInterrupted || running.postponedMs !== null || this.#isCancelled(job);
-      this.#reportAttemptEnd(job, startedAt, isInterrupted ? 'interrupted' : 'done');
-      return isInterrupted ? this.#release(job, running.postponedMs) : REMOVE;
-    } catch (error) {
-      if (running.steps !== null) job = await running.steps.log.settle();
-      const text = running.steps?.explain(error) ?? errorText(error);
+        heldKey.isLost || trackedSignal.mayHaveInterrupted || postponedMs !== null || this.#isCancelled(job);
+      if (isInterrupted || returned === null) {
+        this.#reportAttemptEnd(job, number, startedAt, 'interrupted');
+        return isInterrupted || suspension === null ? this.#release(job, postponedMs) : this.#suspend(job, suspension);
+      }
+      const outcome = complete(attempt, job, returned.value);
+      this.#reportAttemptEnd(job, number, startedAt, 'done');
+      return outcome;
+    } catch (thrown) {
+      if (attempt.steps !== null) job = await attempt.steps.log.settle();
+      const { finalError } = attempt;
+      const error = finalError ?? thrown;
       // A lost registration, a closing store or a cancellation does not count as a failure of the job.
-      if (heldKey.isLost || this.#context.closeSignal.aborted || this.#isCancelled(job)) {
-        this.#reportAttemptEnd(job, startedAt, 'interrupted', error);
+      if (
+        heldKey.isLost ||
+        (this.#queue.context.closeSignal.aborted && finalError === null) ||
+        this.#isCancelled(job)
+      ) {
+        this.#reportAttemptEnd(job, number, startedAt, 'interrupted', error);
         return this.#release(job, null);
       }
-      const outcome = this.#handleFailure(job, attempt + 1, error, text);
-      this.#reportAttemptEnd(job, startedAt, outcome.type === 'deadLetter' ? 'failed' : 'again', error, text);
+      const text = finalError?.message ?? attempt.steps?.explain(error) ?? errorText(error);
+      const outcome = this.#handleFailure(job, error, text, finalError === null);
+      this.#reportAttemptEnd(job, number, startedAt, outcome.type === 'deadLetter' ? 'failed' : 'again', error, text);
       return outcome;
-    } finally {
-      this.#runningAttempts.delete(running);
-      controller.release();
     }
   }
 
   #isCancelled({ claimList, position }: ClaimedJob): boolean {
-    return claimList.registration.registryHasKey(cancellationKey(this.#keys, claimList.key, position));
+    return claimList.registration.registryHasKey(cancellationKey(this.#queue.keys, claimList.key, position));
   }
 
-  async #runHandlerAndSteps(running: RunningAttempt): Promise<void> {
-    const [result] = await Promise.allSettled([this.#callHandler(running)]);
-    running.hasHandlerEnded = true;
-    if (running.steps !== null) await running.steps.finish(result);
-    else if (result.status === 'rejected') throw result.reason;
-  }
-
-  async #callHandler(running: RunningAttempt): Promise<unknown> {
-    const { claimList, position, entry, payload } = running.job;
-    const keys = this.#keys;
-    const ownershipCondition = (): Condition =>
-      allOf(
-        createdAt(claimList.key, claimList.createRevision),
-        key(markerKey(claimList.key, position)).isAbsent(),
-        jobExists(keys, entry),
-      );
-    const getSteps = (): Steps =>
-      (running.steps ??= new Steps(
-        new StepLog(this.#context, running.job, ownershipCondition()),
-        running,
-        running.trackedSignal.access(),
-      ));
-    const handle: Job<T> = {
-      id: payload.id,
-      value: payload.value as AsJson<T>,
-      attempt: (entry.attempt ?? 0) + 1,
-      token: claimList.createRevision,
-      get signal() {
-        return running.trackedSignal.access();
-      },
-      get held() {
-        return ownershipCondition();
-      },
-      get done() {
-        return del(`${keys.payloads}${entry.job}`);
-      },
-      postpone: (duration) => {
-        running.steps?.checkMayPostpone();
-        running.postponedMs = toMilliseconds(duration, 'The argument of postpone');
-      },
-      step: (name, run, options?: unknown) => {
-        refuseOptions('job.step', options);
-        return getSteps().step(name, run) as Promise<never>;
-      },
-      transact: (name, run, options?: unknown) => {
-        refuseOptions('job.transact', options);
-        return getSteps().transact(name, run) as Promise<never>;
-      },
-      report: async (progress) => {
-        const write = put(progressKey(claimList.key, position), toJson(progress, true));
-        const { signal } = claimList.registration.heldKey;
-        try {
-          await retryUntilAnswered(this.#context, signal, (limits) =>
-            this.#context.store.txn([ownershipCondition()], [write], [], limits),
-          );
-        } catch (error) {
-          // Do not throw if this worker no longer holds the job, because handlers often do not await `report`.
-          // The job's abort signal tells the handler instead.
-          if (!signal.aborted) throw error;
-        }
-      },
-    };
-    return this.#handler(makePrintable(handle, ['id', 'value', 'attempt', 'token']));
-  }
-
-  async #withTimeout(handlerResult: Promise<unknown>, controller: AbortController): Promise<void> {
+  async #withTimeout<Result>(handlerResult: Promise<Result>, controller: AbortController): Promise<Result> {
     const timeoutMs = this.#timeoutMs;
-    if (timeoutMs === null) return void (await handlerResult);
+    if (timeoutMs === null) return handlerResult;
     const timerController = new AbortController();
-    const timeoutPromise = this.#context.clock.sleep(timeoutMs, timerController.signal).then(() => {
-      if (timerController.signal.aborted) return;
+    const timeoutPromise = this.#queue.context.clock.sleep(timeoutMs, timerController.signal).then(() => {
+      if (timerController.signal.aborted) return handlerResult;
       const text = `The job did not finish within ${timeoutMs} ms, so this attempt has failed. If it needs longer, raise the option timeout of work.`;
       const error = new ClientError('Timeout', 'unknown', text);
       controller.abort(error);
       throw error;
     });
     try {
-      await Promise.race([handlerResult, timeoutPromise]);
+      return await Promise.race([handlerResult, timeoutPromise]);
     } finally {
       timerController.abort(null);
       // A rejection after the timeout is ignored.
@@ -246,15 +166,27 @@ export class AttemptRunner<T> {
   #release({ entry }: ClaimedJob, afterMs: number | null): Outcome {
     return {
       type: 'requeue',
-      nextEntry: afterMs === null ? entry : withSortKey(entry, this.#sortKeys.create(afterMs)),
+      nextEntry: afterMs === null ? entry : withSortKey(entry, this.#queue.sortKeys.create(afterMs)),
     };
   }
 
-  #handleFailure(job: ClaimedJob, attempt: number, error: unknown, text: string): Outcome {
+  /** A suspension charges no attempt, and the job keeps its group's slot (Q16 in SPEC.md). */
+  #suspend({ entry }: ClaimedJob, { dueMs, waitTypes, recheck }: Suspension): Outcome {
+    const nextEntry = { ...withSortKey(entry, this.#queue.sortKeys.createSuspension(dueMs)), waitTypes };
+    return { type: 'requeue', nextEntry, operations: [recheck] };
+  }
+
+  #handleFailure(job: ClaimedJob, error: unknown, text: string, mayRetry: boolean): Outcome {
+    const attempt = (job.entry.attempt ?? 0) + 1;
     assertInvariant(attempt <= this.#maxAttempts, 'Q3: a job starts no more often than it may');
-    const waitMs = attempt < this.#maxAttempts ? this.#retryDelayMs(error, attempt) : null;
-    if (waitMs === null) return this.#deadLetter(job, { attempts: attempt, error: text, details: errorDetails(error) });
-    const nextEntry = { ...withSortKey(job.entry, this.#sortKeys.create(waitMs)), attempt };
+    const waitMs = mayRetry && attempt < this.#maxAttempts ? this.#retryDelayMs(error, attempt) : null;
+    if (waitMs === null)
+      return this.#deadLetter(job, {
+        attempts: countAttempts(job.entry) + 1,
+        error: text,
+        details: errorDetails(error),
+      });
+    const nextEntry = { ...withSortKey(job.entry, this.#queue.sortKeys.create(waitMs)), attempt };
     return {
       type: 'requeue',
       nextEntry,
@@ -279,51 +211,40 @@ export class AttemptRunner<T> {
     } catch (callbackError) {
       warnCallbackFailed('retry of work', callbackError);
     }
-    return backoffDelayMs(DEFAULT_BACKOFF, attempt - 1, this.#context.clock.random());
+    return backoffDelayMs(DEFAULT_BACKOFF, attempt - 1, this.#queue.context.clock.random());
   }
 
-  #deadLetter(
-    { payload, storedPayload, entry }: ClaimedJob,
-    failure: Pick<FailedJob, 'attempts' | 'error' | 'details'>,
-  ): Outcome {
-    // Parse the payload again, because the handler may have mutated the value, possibly making it unserializable.
-    const { key, atOnce, priority, value } = parsePayload(entry.job, storedPayload);
-    const record: FailedJob = {
-      key,
-      atOnce,
-      priority,
-      trace: payload.trace,
-      value,
-      ...failure,
-      failedMs: this.#context.clock.wallMs(),
-    };
-    const target = { type: 'deadLetter', key: `${this.#keys.failed}${encodeURIComponent(payload.id)}` } as const;
+  #deadLetter({ payload, storedPayload, entry }: ClaimedJob, cause: Omit<Failure, 'failedMs'>): Outcome {
+    const failure = { ...cause, failedMs: this.#queue.context.clock.wallMs() };
+    const payloadBytes = entry.bytes ?? storedPayload.bytes.length;
+    const target = { type: 'deadLetter', id: payload.id } as const;
     const error = shorten(failure.error);
     // The members' limit was lowered since the add. The job waits without attempts until its dead letter fits.
     const park = (): Outcome => {
       const problem = `The failed job ${JSON.stringify(payload.id)} is too large to be dead-lettered, and stays among the delayed jobs`;
       process.emitWarning(`${problem}. Cancel it, or raise --max-request-bytes.`, { code: 'TooLarge' });
-      const delayedEntry = withSortKey(entry, this.#sortKeys.create(DEFAULT_BACKOFF.maxMs));
+      const delayedEntry = withSortKey(entry, this.#queue.sortKeys.create(DEFAULT_BACKOFF.maxMs));
       return { type: 'requeue', nextEntry: { ...delayedEntry, attempt: this.#maxAttempts }, error };
     };
     const shrink = (): Outcome => ({
       ...target,
-      record: JSON.stringify({ ...record, error, details: undefined }),
+      failure: { ...failure, error, details: undefined },
+      bytes: payloadBytes,
       shrink: park,
     });
-    return { ...target, record: JSON.stringify(record), shrink };
+    return { ...target, failure, bytes: payloadBytes + 2 * JSON.stringify(failure).length, shrink };
   }
 
   #reportAttemptEnd(
     { entry, payload }: ClaimedJob,
+    attempt: number,
     startedAt: Moment,
     outcome: AttemptResult<T>['outcome'],
     error?: unknown,
     text?: string,
   ): void {
     const tookMs = startedAt.elapsedMs();
-    const waitedMs = Math.max(0, this.#context.clock.wallMs() - tookMs - waitingSinceMs(entry));
-    const attempt = Math.min((entry.attempt ?? 0) + 1, this.#maxAttempts);
+    const waitedMs = Math.max(0, this.#queue.context.clock.wallMs() - tookMs - waitingSinceMs(entry));
     const attemptResult = {
       id: payload.id,
       value: payload.value as AsJson<T>,
@@ -337,7 +258,7 @@ export class AttemptRunner<T> {
       `ends attempt ${attempt} of job ${payload.id} as "${outcome}"${error === undefined ? '' : `: ${text ?? errorText(error)}`}`,
     );
     try {
-      recordJobEnd(this.#keys.name, attemptResult);
+      recordJobEnd(this.#queue.keys.name, attemptResult);
     } catch {
       // Ignore the error: the metrics SDK and any getters on the job's error are user code, which must not stop the
       // worker.

@@ -32,10 +32,10 @@ const ROUND_ACK_BUDGET_BYTES = 400_000;
 /** The budgeted size of an ack, excluding any error message. This limits a round to 125 acks. */
 const ACK_BYTES = 3_200;
 /**
- * The budgeted size of a dead letter. This limits a round to 25 dead letters. That limit is needed because each dead
- * letter adds a condition to the transaction, and conditions count toward the maximum number of operations.
+ * The budgeted size of a dead letter. This limits a round to 20 dead letters. That limit is needed because each dead
+ * letter adds two conditions to the transaction, and conditions count toward the maximum number of operations.
  */
-const DEAD_LETTER_BYTES = 16_000;
+const DEAD_LETTER_BYTES = 20_000;
 /** A worker reads `wantedCount * workerCount * INDEX_OVERREAD_FACTOR` entries from the ready index. */
 const INDEX_OVERREAD_FACTOR = 1.25;
 const MAX_START_RECORDS = 100;
@@ -274,7 +274,6 @@ export class Dispatcher<T> {
 }
 
 function estimateAckBytes({ outcome }: Ack): number {
-  if (outcome.type === 'remove') return ACK_BYTES;
   if (outcome.type === 'requeue') return ACK_BYTES + 2 * (outcome.error?.length ?? 0);
-  return DEAD_LETTER_BYTES + 2 * outcome.record.length;
+  return (outcome.type === 'remove' ? ACK_BYTES : DEAD_LETTER_BYTES) + (outcome.bytes ?? 0);
 }

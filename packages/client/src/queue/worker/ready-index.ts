@@ -1,6 +1,6 @@
 /**
- * One worker's view of the ready index, the stored keys that list the jobs ready to run. The index has one *lane* (a
- * key prefix) per priority. While the index is small, the view is *live*: it holds all entries, and is updated by a
+ * One worker's view of the ready index, the stored keys that list the jobs ready to run. The index has two *lanes*
+ * (key prefixes) per priority. While the index is small, the view is *live*: it holds all entries, and is updated by a
  * watch. For a large index, the worker uses no watch, and reads a page before each claim.
  */
 
@@ -9,7 +9,7 @@ import type { Change, Entry, RangeResult } from '../../store/types.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { FolderCursor, readPages } from '../layout/cursor.ts';
 import { type JobEntry, parseEntry } from '../layout/entries.ts';
-import { PRIORITIES } from '../layout/keys.ts';
+import { LANES, PRIORITIES, toPriorityIndex } from '../layout/keys.ts';
 import { extractSortKey, hashSortKey, ownerRank, parseTimestamp } from '../layout/sort-keys.ts';
 import type { WorkerScope } from '../maintenance/maintenance-task.ts';
 import type { AdmittedJob } from './admission.ts';
@@ -76,8 +76,8 @@ export class ReadyIndex {
   constructor(scope: WorkerScope, onChange: () => void) {
     this.#scope = scope;
     this.#onChange = onChange;
-    this.#lanes = PRIORITIES.map((priority) => ({
-      cursor: new FolderCursor(scope.keys.lane(priority)),
+    this.#lanes = LANES.map((lane) => ({
+      cursor: new FolderCursor(scope.keys.lane(lane)),
       floorMs: 0,
       hasMore: false,
       furthestKey: undefined,
@@ -99,7 +99,7 @@ export class ReadyIndex {
   }
 
   /**
-   * Returns the known entries of each lane, highest priority first. Stops after the first lane that has unread entries.
+   * Returns the known entries of each priority, highest first. Stops after the first priority that has unread entries.
    * The jobs that the worker is about to admit appear where they would be stored, in its own shard. They may be given
    * only to a live view, because they would overtake unread entries (Q9 in SPEC.md).
    */
@@ -110,12 +110,18 @@ export class ReadyIndex {
       shardHash: (registration.rank + 0.5) / registration.workerCount,
       admission: conditions,
     }));
-    const sortedCandidates = [...this.#candidates.values(), ...admitted].sort((a, b) => (a.key < b.key ? -1 : 1));
-    const firstIncompleteLane = this.#lanes.findIndex(({ hasMore }) => hasMore);
-    const visiblePriorities = firstIncompleteLane < 0 ? PRIORITIES : PRIORITIES.slice(0, firstIncompleteLane + 1);
-    return visiblePriorities.map((priority) =>
-      sortedCandidates.filter(({ entry }) => (entry.priority ?? 'normal') === priority),
+    const sortedCandidates = [...this.#candidates.values(), ...admitted].sort((a, b) =>
+      a.entry.sortKey < b.entry.sortKey ? -1 : 1,
     );
+    return PRIORITIES.slice(0, this.#firstIncompletePriority + 1).map((_, index) =>
+      sortedCandidates.filter(({ entry }) => toPriorityIndex(entry.priority) === index),
+    );
+  }
+
+  /** The index of the highest priority that has unread entries, or one beyond all. */
+  get #firstIncompletePriority(): number {
+    const lane = LANES.find((_, index) => this.#lanes[index]?.hasMore);
+    return lane === undefined ? PRIORITIES.length : toPriorityIndex(lane);
   }
 
   /** Ensures that the view is fresh, and holds about `size` entries if that many jobs are ready. */
@@ -143,7 +149,7 @@ export class ReadyIndex {
    * harmlessly.
    */
   insert(key: string, revision: number, entry: JobEntry): void {
-    const lane = this.#lanes[PRIORITIES.indexOf(entry.priority ?? 'normal')] as Lane;
+    const lane = this.#lanes[LANES.indexOf(entry.priority ?? 'normal')] as Lane;
     lane.floorMs = Math.min(lane.floorMs, parseTimestamp(entry.sortKey));
     if (!this.#candidates.has(key)) this.#candidates.set(key, this.#createCandidate(key, revision, entry));
   }
@@ -167,13 +173,15 @@ export class ReadyIndex {
   /** Resolves with the revision, or with null if reading on has found nothing, although skipped jobs may be waiting. */
   async #read(limit: number, isFullRead: boolean): Promise<number | null> {
     const { context, signal } = this.#scope;
-    const firstIncompleteLane = this.#lanes.findIndex(({ hasMore }) => hasMore);
-    const requests = this.#lanes.map(({ cursor, floorMs }, index) => {
-      const fromKey = !isFullRead && index === firstIncompleteLane ? this.#findResumeKey(index) : undefined;
+    const incompletePriority = this.#firstIncompletePriority;
+    const requests = this.#lanes.map(({ cursor, floorMs, hasMore }, index) => {
+      const priority = toPriorityIndex(LANES[index]);
+      const readsOn = !isFullRead && hasMore && priority === incompletePriority;
+      const fromKey = readsOn ? this.#findResumeKey(index) : undefined;
       const fromMs = fromKey === undefined ? floorMs : parseTimestamp(extractSortKey(fromKey));
       return {
         cursor,
-        limit: firstIncompleteLane >= 0 && index > firstIncompleteLane ? 1 : limit,
+        limit: priority > incompletePriority ? 1 : limit,
         fromMs: isFullRead ? undefined : fromMs,
         fromKey,
       };
@@ -205,8 +213,7 @@ export class ReadyIndex {
     let resumeKey = this.#lanes[laneIndex]?.furthestKey;
     if (resumeKey === undefined || workerCount < MIN_WORKERS_TO_READ_ON) return undefined;
     for (const { key, entry, shardHash } of this.#candidates.values()) {
-      const isOwn =
-        ownerRank(shardHash, workerCount) === rank && (entry.priority ?? 'normal') === PRIORITIES[laneIndex];
+      const isOwn = ownerRank(shardHash, workerCount) === rank && (entry.priority ?? 'normal') === LANES[laneIndex];
       if (isOwn && key < resumeKey) resumeKey = key;
     }
     return resumeKey;

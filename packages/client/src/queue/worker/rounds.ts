@@ -19,10 +19,13 @@ import {
   requeue,
   startedKey,
 } from '../layout/claims.ts';
-import { deleteJob, type JobEntry, jobExists, type Payload, parsePayload, putEntry } from '../layout/entries.ts';
+import { deadLetterKey, type Failure, formatDeadLetter } from '../layout/dead-letters.ts';
+import { deleteJob, deleteSuspensionMarks, type JobEntry, putEntry } from '../layout/entries.ts';
 import { releaseSlot, type WakeUp } from '../layout/groups.ts';
-import { chunk, compare, packOperations, readAtomically, when } from '../layout/transactions.ts';
+import { type Payload, parsePayload } from '../layout/payloads.ts';
+import { chunk, compare, isUnchanged, packOperations, readAtomically, when } from '../layout/transactions.ts';
 import type { WorkerScope } from '../maintenance/maintenance-task.ts';
+import { reportDeadLetter } from '../waits/endings.ts';
 import { Admission, type AdmittedJob, type GroupAdmission } from './admission.ts';
 import type { Candidate } from './ready-index.ts';
 import type { Registration, WorkerStatus } from './registry.ts';
@@ -66,10 +69,14 @@ export interface ClaimedJob extends Claim {
 export type Outcome = (
   | { readonly type: 'remove' }
   | { readonly type: 'requeue'; readonly nextEntry: JobEntry; readonly error?: string }
-  | { readonly type: 'deadLetter'; readonly key: string; readonly record: string }
+  | { readonly type: 'deadLetter'; readonly id: string; readonly failure: Failure }
 ) & {
   /** Returns a smaller outcome, for members that reject this one as too large. */
   readonly shrink?: () => Outcome;
+  /** Commit with the ack. */
+  readonly operations?: readonly Operation[];
+  /** The approximate size of the dead letter or the result. */
+  readonly bytes?: number;
 };
 
 export interface Ack {
@@ -80,7 +87,7 @@ export interface Ack {
 export type Candidates = readonly (Candidate & ListedJob)[];
 
 export interface Round {
-  /** The jobs to ack. Each dead-lettered job adds a condition, which counts toward the transaction's size limit. */
+  /** The jobs to ack. Each dead-lettered job adds two conditions, which count toward the transaction's size limit. */
   readonly acks: readonly Ack[];
   /** Running jobs whose start is not recorded yet. */
   readonly unrecordedStarts: readonly Claim[];
@@ -215,6 +222,7 @@ export class RoundWriter {
     const readsPayloads = !hasBacklog && candidates.length <= MAX_PAYLOADS_IN_CLAIM;
     const take = ({ key: name, entry, admission }: Candidate): Operation[] => [
       ...(admission ? [] : [del(name)]),
+      ...deleteSuspensionMarks(keys, entry),
       ...(readsPayloads && entry.bytes === undefined ? [get(`${keys.payloads}${entry.job}`)] : []),
     ];
     if (candidates.length === 1)
@@ -238,16 +246,27 @@ export class RoundWriter {
     );
     if (deadLetters.length === 0) return { conditions: [], operations: [] };
     const signal = registration.heldKey.leaseLostSignal;
-    const reads = deadLetters.map((each) => getWithLimits(each.key, { keysOnly: true }));
+    const reads = deadLetters.flatMap(({ id, claim }) => [
+      getWithLimits(deadLetterKey(keys, id), { keysOnly: true }),
+      get(`${keys.payloads}${claim.entry.job}`),
+    ]);
     const results = await readAtomically(context, signal, reads);
-    const unusedKeys = new Set(deadLetters.filter((_, index) => results[index]?.count === 0).map((each) => each.key));
-    const conditions = [...unusedKeys].map((name) => key(name).isAbsent());
-    const operations = deadLetters.map(({ claim, key: name, record }) =>
-      when(
-        [jobExists(keys, claim.entry)],
-        [put(unusedKeys.delete(name) ? name : `${name}#${sortKeys.nextSuffix()}`, record)],
-      ),
-    );
+    const usedKeys = new Set<string>();
+    const conditions: Condition[] = [];
+    const operations = deadLetters.flatMap(({ id, claim, failure }, index) => {
+      const stored = results[2 * index + 1]?.entries[0];
+      if (stored === undefined) return [];
+      const name = deadLetterKey(keys, id);
+      const isFirst = results[2 * index]?.count === 0 && !usedKeys.has(name);
+      usedKeys.add(name);
+      // A message may arrive up to the last moment (Q17).
+      conditions.push(isUnchanged(stored.key, stored), ...(isFirst ? [key(name).isAbsent()] : []));
+      const payload = parsePayload(claim.entry.job, stored);
+      return [
+        put(isFirst ? name : `${name}#${sortKeys.nextSuffix()}`, formatDeadLetter(payload, failure)),
+        ...reportDeadLetter(this.#scope, payload),
+      ];
+    });
     return { conditions, operations };
   }
 
@@ -269,6 +288,7 @@ export class RoundWriter {
         if (!entry.job.endsWith('/') || registration.registryHasKey(notice)) operations.push(del(notice));
         const needsMarker = outcome.type === 'requeue' || entry.group !== undefined;
         if (!completesList && needsMarker) operations.push(put(markerKey(list.key, position), ''));
+        operations.push(...(outcome.operations ?? []));
         if (outcome.type === 'requeue') {
           operations.push(requeue(keys, sortKeys, claim, outcome.nextEntry, outcome.error));
           continue;

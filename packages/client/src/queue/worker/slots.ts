@@ -5,7 +5,7 @@
 import type { Clock } from '../../support/clock.ts';
 import { assertInvariant } from '../invariant.ts';
 import type { JobEntry } from '../layout/entries.ts';
-import { PRIORITIES } from '../layout/keys.ts';
+import { toPriorityIndex } from '../layout/keys.ts';
 import type { AttemptRunner } from './attempts.ts';
 import type { EventLoopMonitor } from './event-loop-monitor.ts';
 import { QUARANTINE_MS } from './quarantine.ts';
@@ -145,8 +145,7 @@ export class Slots<T> {
   add(jobs: readonly ClaimedJob[]): void {
     const sinceMs = this.#clock.monotonicMs();
     // Jobs whose start is already recorded go first, because a crash would cost them an attempt (Q3 in SPEC.md).
-    const rank = ({ job }: HeldJob): number =>
-      job.isStartRecorded ? -1 : PRIORITIES.indexOf(job.entry.priority ?? 'normal');
+    const rank = ({ job }: HeldJob): number => (job.isStartRecorded ? -1 : toPriorityIndex(job.entry.priority));
     this.#prefetched.push(...jobs.map((job) => ({ job, sinceMs })));
     this.#prefetched.sort((a, b) => rank(a) - rank(b));
     this.#fillSlots();

@@ -33,10 +33,13 @@ export { QueueKeys } from '../layout/keys.ts';
 const MAX_REGISTERING = 16;
 const semaphoresByStore = new WeakMap<RecipeContext['store'], Semaphore>();
 
-export interface QueueBinding {
+export interface QueueScope {
   readonly context: RecipeContext;
   readonly keys: QueueKeys;
   readonly sortKeys: SortKeyGenerator;
+}
+
+export interface QueueBinding extends QueueScope {
   readonly rate: QueueRate | null;
 }
 
@@ -51,11 +54,11 @@ export class Worker<T> {
   #failure: { readonly error: unknown } | null = null;
 
   constructor(queue: QueueBinding, handler: (job: Job<T>) => unknown, options: WorkOptions<T>) {
-    const { context, keys, sortKeys } = queue;
+    const { context, keys } = queue;
     const { signal, concurrency = 1, ttl = DEFAULT_TTL_MS } = options;
     this.#queue = queue;
     this.#ttlMs = toTtlMs(ttl, 'work');
-    this.#attemptRunner = new AttemptRunner(context, keys, sortKeys, handler, options);
+    this.#attemptRunner = new AttemptRunner(queue, handler, options);
     this.#stopController = new LinkedController(context.closeSignal, signal);
     const monitor = new EventLoopMonitor(context.clock, keys.name, this.#ttlMs);
     this.#slots = new Slots(

@@ -289,9 +289,9 @@ function replaceQueueMethods(methods: (queue: Queue<unknown>) => Partial<Queue<u
 
 function withMethods(store: Store, methods: (queue: Queue<unknown>) => Partial<Queue<unknown>>): Pick<Store, 'queue'> {
   return {
-    queue: <T>(...input: Parameters<Store['queue']>) => {
+    queue: <T, Result>(...input: Parameters<Store['queue']>) => {
       const queue = store.queue<unknown>(...input);
-      return overlay(queue, methods(queue)) as Queue<T>;
+      return overlay(queue, methods(queue)) as Queue<T, Result>;
     },
   };
 }

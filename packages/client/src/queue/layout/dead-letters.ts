@@ -1,0 +1,34 @@
+/** The stored form of a failed job. */
+import { get, type Operation } from '../../store/operations.ts';
+import type { Entry } from '../../store/types.ts';
+import type { QueueKeys } from './keys.ts';
+import { formatRecord, type JobRecord, parseRecord } from './payloads.ts';
+
+export interface Failure {
+  readonly error: string;
+  /** The error with its stack and its causes. */
+  readonly details?: string | undefined;
+  readonly attempts?: number | undefined;
+  /** Missing in old records. */
+  readonly failedMs?: number | undefined;
+}
+
+export interface FailedJob extends JobRecord, Failure {}
+
+/** Returns the key of the first dead letter with this id. Those of further ones start with it and `#`. */
+export function deadLetterKey(keys: QueueKeys, id: string): string {
+  return `${keys.failed}${encodeURIComponent(id)}`;
+}
+
+export function buildDeadLetterReads(keys: QueueKeys, id: string): Operation[] {
+  return [get(deadLetterKey(keys, id)), get({ prefix: `${deadLetterKey(keys, id)}#` })];
+}
+
+export function formatDeadLetter(job: JobRecord, failure: Failure): string {
+  const { key, atOnce, priority, traceparent, workflow, value = null } = job;
+  return formatRecord({ key, atOnce, priority, traceparent, workflow, ...failure }, JSON.stringify(value), false);
+}
+
+export function parseDeadLetter(stored: Entry): FailedJob {
+  return { error: '', ...parseRecord<FailedJob>(stored) };
+}

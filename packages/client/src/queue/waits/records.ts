@@ -1,0 +1,75 @@
+/** Reads all that is stored under a job's id at one revision. Neither `retry` nor an ack can hide a job from such a read. */
+import type { RecipeContext } from '../../recipes/shared/context.ts';
+import { get } from '../../store/operations.ts';
+import type { Entry, RangeResult } from '../../store/types.ts';
+import { buildDeadLetterReads } from '../layout/dead-letters.ts';
+import { encodeName, parseOriginalSortKey } from '../layout/entries.ts';
+import type { QueueKeys } from '../layout/keys.ts';
+import { createWorkflow, parsePayload, parseRecord, type Workflow } from '../layout/payloads.ts';
+import { type KeptResult, parseResults, resultPrefix } from '../layout/results.ts';
+import type { SortKeyGenerator } from '../layout/sort-keys.ts';
+import { readInBatches } from '../layout/transactions.ts';
+
+/** It divides the size of a batch, so the reads for one id share a revision. */
+const READS_PER_ID = 4;
+
+interface Scope {
+  readonly context: RecipeContext;
+  readonly keys: QueueKeys;
+  readonly sortKeys: SortKeyGenerator;
+  readonly signal: AbortSignal;
+}
+
+/** A call for the newest job with an id. */
+export interface JobCall extends Scope {
+  readonly id: string;
+}
+
+export interface UnfinishedJob {
+  /** The payload or the dead letter. */
+  readonly stored: Entry;
+  /** JOB in `keys.ts`, or null for a dead letter. */
+  readonly path: string | null;
+  /** A job without a workflow has an empty one here. */
+  readonly workflow: Workflow;
+}
+
+export interface JobRecords {
+  /** The newest job comes first, and dead letters come last. */
+  readonly unfinished: readonly UnfinishedJob[];
+  /** Set only if the newest job with the id has completed. */
+  readonly kept: KeptResult | undefined;
+  readonly revision: number;
+}
+
+export async function readRecords(scope: Scope, ids: readonly string[]): Promise<JobRecords[]> {
+  const { context, keys, signal } = scope;
+  const reads = ids.flatMap((id) => [
+    get({ prefix: `${keys.payloads}${encodeName(id)}/` }),
+    get({ prefix: resultPrefix(keys, id) }),
+    ...buildDeadLetterReads(keys, id),
+  ]);
+  const results = await readInBatches(context, signal, reads);
+  return ids.map((id) => parseRecords(scope, id, results.splice(0, READS_PER_ID)));
+}
+
+export async function readRecordsOf(call: JobCall): Promise<JobRecords> {
+  return (await readRecords(call, [call.id]))[0] as JobRecords;
+}
+
+function parseRecords({ context, keys, sortKeys }: Scope, id: string, read: readonly RangeResult[]): JobRecords {
+  const [payloads = [], results = [], ...deadLetters] = read.map(({ entries }) => entries);
+  const newestFirst = (entries: readonly Entry[]) => entries.toSorted((a, b) => b.createRevision - a.createRevision);
+  const live = newestFirst(payloads).flatMap((stored): UnfinishedJob[] => {
+    const path = stored.key.slice(keys.payloads.length);
+    const { id: storedId, workflow = createWorkflow(parseOriginalSortKey(path)) } = parsePayload(path, stored);
+    return storedId === id ? [{ stored, path, workflow }] : [];
+  });
+  const failed = newestFirst(deadLetters.flat()).map((stored): UnfinishedJob => {
+    return { stored, path: null, workflow: parseRecord(stored).workflow ?? createWorkflow(sortKeys.create(0)) };
+  });
+  const unfinished = [...live, ...failed];
+  const [kept] = parseResults(results, id, context.clock.wallMs());
+  const isNewest = kept !== undefined && unfinished.every(({ stored }) => stored.createRevision < kept.addedRevision);
+  return { unfinished, kept: isNewest ? kept : undefined, revision: (read[0] as RangeResult).revision };
+}
