@@ -39,10 +39,11 @@ test.each([false, true])('a running job keeps its id only if it has begun a step
 test('cancelling an older job does not free the id of a newer one (Q1)', async () => {
   const { store } = startVirtualStore();
   const queue = store.queue('mail');
-  await queue.add(1, { id: 'A' });
+  await store.put('queues/mail/failed/A', '{"error":"no","value":1}');
+  await queue.retry('A');
   const older = (await queue.get('A')) ?? expect.unreachable();
-  await store.delete('queues/mail/ids/A');
-  await queue.add(2, { id: 'A' });
+  // A producer of the previous release adds a second job with the id, which then completes.
+  await store.put('queues/mail/ids/A', '001893456000001-00000ABCDEFGH');
   expect(await queue.cancel(older)).toBe(true);
   expect(await queue.add(3, { id: 'A' })).toMatchObject({ isNew: false });
 });

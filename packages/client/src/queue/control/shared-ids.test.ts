@@ -124,9 +124,8 @@ const listValues = (jobs: readonly { readonly value: string }[]): string[] => jo
 
 test('cancel with a listed job spares the other waiting jobs with its id', async () => {
   await queue.add('v1', { id: 'doc' });
-  // Simulate the expiry of the dedup key.
-  await embeddedStore(server.connect(), { clock }).delete('queues/a/ids/doc');
-  await queue.add('v2', { id: 'doc' });
+  await embeddedStore(server.connect(), { clock }).put('queues/a/failed/doc', '{"error":"no","value":"v2"}');
+  await queue.retry('doc');
   const [job = expect.fail('No job waits.')] = await queue.waiting();
   expect([await queue.cancel(job), await queue.cancel(job)]).toEqual([true, false]);
   expect(listValues(await queue.waiting())).toEqual(['v2']);

@@ -25,8 +25,10 @@ const SINGLE_JOB_ERRORS: readonly ErrorCode[] = ['TooLarge', 'PermissionDenied',
 const MAX_BATCHES_IN_FLIGHT = 2;
 const MAX_BATCH_JOBS = 250;
 const MAX_SCANNED_ADDS = 1_000;
-/** Half of a transaction's limit of 128 operations. The other half is reserved for nested operations. */
-const MAX_BATCH_CONDITIONS = 64;
+/** The rest of a transaction's limit of 128 operations is reserved for nested operations. */
+const MAX_BATCH_CONDITIONS = 88;
+/** Besides its dedup key, an id has conditions on its payloads and its results. */
+const FURTHER_CONDITIONS_PER_ID = 2;
 /** A batch of replacements takes several requests. It holds no other adds, and only jobs of one queue. */
 const MAX_REPLACEMENTS_IN_FLIGHT = 16;
 const MAX_BATCH_REPLACEMENTS = 20;
@@ -182,6 +184,7 @@ export class AddBatcher {
     const conditionKeys = new Set<string | null>([null]);
     const batch: PendingAdd[] = [];
     let bytes = 0;
+    let idCount = 0;
     let scannedCount = 0;
     for (const add of this.#waiting) {
       if (scannedCount++ === MAX_SCANNED_ADDS) break;
@@ -194,10 +197,11 @@ export class AddBatcher {
       }
       blockedKeys.add(job.idKey);
       conditionKeys.add(job.keys.root).add(job.idKey).add(groupKey);
-      bytes += job.json.length + 4 * (job.id.length + (job.key?.length ?? 0) + job.keys.root.length);
+      if (job.idKey !== null) idCount++;
+      bytes += job.json.length + 8 * (job.id.length + (job.key?.length ?? 0) + job.keys.root.length);
       const isFull =
         batch.length === (call.replace ? MAX_BATCH_REPLACEMENTS : MAX_BATCH_JOBS) ||
-        conditionKeys.size > MAX_BATCH_CONDITIONS ||
+        conditionKeys.size + FURTHER_CONDITIONS_PER_ID * idCount > MAX_BATCH_CONDITIONS ||
         bytes > MAX_BATCH_BYTES;
       if (isFull && batch.length > 0) break;
       batch.push(add);

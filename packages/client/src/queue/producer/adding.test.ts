@@ -138,6 +138,8 @@ test('ids expire and are swept although each new leader renews their lease', asy
   const { store, server, clock } = startVirtualStore();
   const queue = store.queue('a');
   await queue.addAll(['reused', 'forgotten'].map((id) => ({ id, value: 1 })));
+  const stop = new AbortController();
+  await queue.work(({ id }) => id === 'forgotten' && stop.abort(), { signal: stop.signal });
   await clock.sleep(20 * HOUR);
   server.changeLeader();
   expect(await queue.add(1, { id: 'reused' })).toMatchObject({ isNew: false });

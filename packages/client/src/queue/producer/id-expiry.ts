@@ -3,12 +3,14 @@
  * leases, so a lease of a day never ends in a cluster that is deployed daily.
  */
 import type { RecipeContext } from '../../recipes/shared/context.ts';
-import { del } from '../../store/operations.ts';
-import type { BasicStore, Entry, RequestOptions } from '../../store/types.ts';
+import { del, get, getWithLimits } from '../../store/operations.ts';
+import type { BasicStore, Entry, RequestOptions, Span } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
+import { encodeName } from '../layout/entries.ts';
 import { prefixEnd, type QueueKeys } from '../layout/keys.ts';
+import { isExpiredResult, resultPrefix } from '../layout/results.ts';
 import { parseTimestamp } from '../layout/sort-keys.ts';
-import { chunk, isUnchanged, packOperations, when } from '../layout/transactions.ts';
+import { chunk, isUnchanged, packOperations, readInBatches, when } from '../layout/transactions.ts';
 import { isOldSortKey } from '../migrations/old-keys.ts';
 
 /** A day, and an hour for sharing a lease and for the skew of clocks. */
@@ -22,6 +24,32 @@ const DELETES_PER_TXN = 100;
 export function isExpiredId({ text }: Entry, clock: Clock): boolean {
   const timestampMs = parseTimestamp(text);
   return timestampMs > 0 && !isOldSortKey(text) && timestampMs + ID_LIFETIME_MS < clock.wallMs();
+}
+
+/** Returns the spans that keep an id taken after its dedup key has expired: those of its payloads and its results. */
+export function listIdHolders({ keys, id }: { readonly keys: QueueKeys; readonly id: string }): Span[] {
+  return [{ prefix: `${keys.payloads}${encodeName(id)}/` }, { prefix: resultPrefix(keys, id) }];
+}
+
+/** Reads what holds the ids of these jobs. `expired` has the results that no worker has deleted yet. */
+export async function readIdHolders<Job extends Parameters<typeof listIdHolders>[0]>(
+  context: RecipeContext,
+  signal: AbortSignal,
+  jobs: readonly Job[],
+): Promise<{ readonly taken: Job[]; readonly expired: Entry[] }> {
+  const reads = jobs.flatMap((job) => {
+    const [payloads, results] = listIdHolders(job) as [Span, Span];
+    return [getWithLimits(payloads, { limit: 1, keysOnly: true }), get(results)];
+  });
+  const read = await readInBatches(context, signal, reads);
+  const expired: Entry[] = [];
+  const taken = jobs.filter(() => {
+    const [payloads = [], results = []] = read.splice(0, 2).map(({ entries }) => entries);
+    const expiredResults = results.filter((stored) => isExpiredResult(stored, context.clock.wallMs()));
+    expired.push(...expiredResults);
+    return payloads.length > 0 || results.length > expiredResults.length;
+  });
+  return { taken, expired };
 }
 
 export async function deleteIfUnchanged(

@@ -2,16 +2,23 @@
 
 import { type RecipeContext, retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { type Condition, get, key, keyBytes, type Operation, put, type Step } from '../../store/operations.ts';
-import type { Transaction } from '../../store/types.ts';
+import type { Entry, Transaction } from '../../store/types.ts';
 import { ClientError } from '../../support/error.ts';
 import { createCallScope } from '../call-scope.ts';
 import { OUTCOME_UNKNOWN_ADVICE, SMALL_PAYLOAD_BYTES } from '../layout/entries.ts';
 import { type QueuedJob, storeJobs } from '../layout/new-jobs.ts';
 import { parseDueMs, type SortKeyGenerator } from '../layout/sort-keys.ts';
-import { packOperations, when } from '../layout/transactions.ts';
+import { isEmpty, packOperations, when } from '../layout/transactions.ts';
 import { migrateOldJobs } from '../migrations/old-jobs.ts';
 import { OldKeys } from '../migrations/old-keys.ts';
-import { deleteIfUnchanged, ID_LIFETIME_MS, isExpiredId, sweepIdsSometimes } from './id-expiry.ts';
+import {
+  deleteIfUnchanged,
+  ID_LIFETIME_MS,
+  isExpiredId,
+  listIdHolders,
+  readIdHolders,
+  sweepIdsSometimes,
+} from './id-expiry.ts';
 import { SharedLease } from './shared-lease.ts';
 
 const MINUTE_MS = 60_000;
@@ -58,8 +65,7 @@ export class Producer {
   ): Promise<boolean> {
     const jobs = this.#jobsByTransaction.get(transaction) ?? [];
     this.#jobsByTransaction.set(transaction, jobs);
-    const idEntry = idKey === null ? null : await transaction.get(idKey);
-    if (idEntry !== null && !isExpiredId(idEntry, this.#context.clock)) return false;
+    if (idKey !== null && (await this.#isIdTaken(transaction, idKey, job, signal))) return false;
     sweepIdsSometimes(this.#context, job.keys, idKey);
     const lease = idKey === null ? undefined : await this.#idLease.get(signal);
     if (!jobs.some(({ key, keys }) => key !== undefined && keys.name === job.keys.name))
@@ -75,6 +81,15 @@ export class Producer {
     jobs.push(job);
     transaction.include(this.#buildStep(jobs));
     return true;
+  }
+
+  /** Only the dedup key becomes a condition of the transaction. That suffices, because every other add writes it. */
+  async #isIdTaken(transaction: Transaction, idKey: string, job: QueuedJob, signal: AbortSignal): Promise<boolean> {
+    const [idEntry, { taken }] = await Promise.all([
+      transaction.get(idKey),
+      readIdHolders(this.#context, signal, [job]),
+    ]);
+    return taken.length > 0 || (idEntry !== null && !isExpiredId(idEntry, this.#context.clock));
   }
 
   /**
@@ -112,8 +127,8 @@ export class Producer {
   }
 
   /**
-   * Resolves with null if all jobs were added. Otherwise no job was added, and the result holds the dedup keys that
-   * already exist. Retries are idempotent, because a marker key shows whether this transaction already committed (Q1).
+   * Resolves with null if all jobs were added. Otherwise no job was added, and the result holds the dedup keys of
+   * the ids that are taken. Retries are idempotent, because a marker key shows whether this transaction already committed (Q1).
    */
   async commit(
     batch: readonly AddRequest[],
@@ -147,10 +162,13 @@ export class Producer {
     const [first] = batch as readonly [AddRequest];
     // A dedup key cannot serve as the marker, because `cancel` or `discard` may delete it before a delayed attempt arrives.
     const markerKey = `${first.keys.requestDedup}${this.#sortKeys.nextSuffix()}`;
-    const guardKeys = [
-      ...new Set([markerKey, ...(replacement === undefined ? batch.flatMap(({ idKey }) => idKey ?? []) : [])]),
+    const jobsWithIds = replacement === undefined ? batch.filter(({ idKey }) => idKey !== null) : [];
+    const guardKeys = [...new Set([markerKey, ...jobsWithIds.flatMap(({ idKey }) => idKey ?? [])])];
+    const conditions = [
+      ...guardKeys.map((name) => key(name).isAbsent()),
+      ...jobsWithIds.flatMap(listIdHolders).map(isEmpty),
+      ...(replacement?.conditions ?? []),
     ];
-    const conditions = [...guardKeys.map((name) => key(name).isAbsent()), ...(replacement?.conditions ?? [])];
     // A job must not overtake those of its group that are still in an old layout (Q5).
     const groups = Map.groupBy(batch, ({ keys, key }) => key && `${keys.root}${key}`).values();
     let guards = [...groups].flatMap(([job]) => (job?.key ? new OldKeys(job.keys).hasNoBacklog(job.key) : []));
@@ -181,14 +199,8 @@ export class Producer {
         );
         if (succeeded || read[0]?.entries[0]?.text === first.sortKey) return null;
         const idEntries = read.flatMap(({ entries }) => entries);
-        const expiredIds = idEntries.filter((entry) => isExpiredId(entry, this.#context.clock));
-        if (expiredIds.length > 0) {
-          await retryUntilAnswered(this.#context, signal, (limits) =>
-            deleteIfUnchanged(this.#context.store, expiredIds, limits),
-          );
-          continue;
-        }
-        const duplicateIdKeys = new Set(idEntries.map((entry) => entry.key));
+        const duplicateIdKeys = await this.#findDuplicates(jobsWithIds, idEntries, signal);
+        if (duplicateIdKeys === null) continue;
         if (duplicateIdKeys.size > 0) return duplicateIdKeys;
         if (replacement !== undefined && guards.length === 0) return duplicateIdKeys;
         await this.#migrate(batch, signal);
@@ -199,6 +211,23 @@ export class Producer {
         this.#markerLease.invalidate();
       }
     }
+  }
+
+  /** Resolves with the dedup keys of the ids that are taken, or with null if it has deleted keys that had expired. */
+  async #findDuplicates(
+    jobs: readonly AddRequest[],
+    idEntries: readonly Entry[],
+    signal: AbortSignal,
+  ): Promise<ReadonlySet<string> | null> {
+    const context = this.#context;
+    const { taken, expired } =
+      idEntries.length > 0
+        ? { taken: null, expired: idEntries.filter((entry) => isExpiredId(entry, context.clock)) }
+        : await readIdHolders(context, signal, jobs);
+    if (expired.length === 0)
+      return new Set(taken?.flatMap(({ idKey }) => idKey ?? []) ?? idEntries.map(({ key }) => key));
+    await retryUntilAnswered(context, signal, (limits) => deleteIfUnchanged(context.store, expired, limits));
+    return null;
   }
 
   /** Migrates the queues of those jobs that have a group. */

@@ -1,0 +1,28 @@
+import { describe, expect, test } from 'vitest';
+import type { Job, Store } from '../../store/types.ts';
+import { startVirtualStore } from '../../testing/virtual-store.ts';
+
+const DAY = 24 * 3_600_000;
+
+const ADDS: Record<string, (store: Store) => Promise<boolean>> = {
+  add: async (store) => (await store.queue('a').add(1, { id: 'A' })).isNew,
+  addAll: async (store) => (await store.queue('a').addAll(['B', 'A', 'C'].map((id) => ({ id, value: 1 })))) === 3,
+  'an add in a transaction': async (store) =>
+    (await store.transact((transaction) => store.queue('a').add(1, { id: 'A', transaction }))).isNew,
+};
+
+describe.each(Object.entries(ADDS))('after two days, %s (Q1)', (_, add) => {
+  test.each<[string, boolean, string | undefined, (job: Job<unknown>) => unknown]>([
+    ['finds the id of a sleeping job taken', false, undefined, (job) => job.sleep('week', '7d')],
+    ['finds the id of a kept result taken', false, '3d', () => 1],
+    ['reuses the id of an expired result that no worker has deleted', true, '36h', () => 1],
+    ['reuses the id of a dead letter', true, undefined, () => Promise.reject(new Error('no'))],
+  ])('%s', async (_title, isNew, keepResult, handler) => {
+    const { store, clock } = startVirtualStore();
+    const stop = new AbortController();
+    await store.queue('a').add(0, { id: 'A', keepResult: keepResult as '3d' });
+    await store.queue('a').work(handler, { attempts: 1, signal: stop.signal, onEnd: () => stop.abort() });
+    await clock.sleep(2 * DAY);
+    expect(await add(store)).toBe(isNew);
+  });
+});
