@@ -90,17 +90,9 @@ const [clusterA, clusterB] = [${await buildClusterExpression('a')}, ${await buil
 });
 
 it('the samples for queues and schedules compile and behave as documented', async () => {
-  // The third sample has its own test, outbox.long.test.ts.
-  const [
-    stepsSample,
-    jobsSample = '',
-    ,
-    rateLimitSample = '',
-    renderSample,
-    poolSample,
-    scheduleSample = '',
-    ...others
-  ] = await readSamples('guides/queues', 'guides/schedules');
+  // The second sample has its own test, outbox.long.test.ts.
+  const [jobsSample = '', , rateLimitSample = '', renderSample, poolSample, scheduleSample = '', ...others] =
+    await readSamples('guides/queues', 'guides/schedules');
   const [pageSample = '', metricsSample = '', ...rest] = await readSamples('operations/queue-page');
   expect([...others, ...rest]).toEqual([]);
   const port = await freePort();
@@ -114,8 +106,6 @@ const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/ad
     'queues',
     prelude,
     [
-      `await store.queue('orders').add({ cents: 5 }, { id: 'B-1' });\n${stepsSample}`,
-      "console.log('saga', (await store.get('orders/B-1')).entry?.text);",
       jobsSample,
       "console.log('order', (await store.get('orders/A-17')).entry?.text);",
       `await store.queue('reports').add({ pages: 2 }, { id: 'r' });\n${poolSample}`,
@@ -130,7 +120,6 @@ const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/ad
   );
   for (const line of [
     'charged A-17',
-    'saga paid',
     'order paid',
     'page page ',
     'leads',
@@ -138,6 +127,27 @@ const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/ad
     'polder_queue_waiting_jobs{queue="mail"} 1',
   ])
     expect(outputLines).toContain(line);
+});
+
+it('the samples for workflows compile and behave as documented', async () => {
+  const [program = '', stepsSample, reminderSample = '', ...others] = await readSamples('guides/workflows');
+  expect(others).toEqual([]);
+  const endpoints = await buildClusterExpression('workflows');
+  const outputLines = await runWithStore('workflows', `{\n${program.replace("['127.0.0.1:2379']", endpoints)}}`, [
+    `await store.queue('orders').add({ cents: 5 }, { id: 'B-1' });\n${stepsSample}`,
+    "console.log('saga', (await store.get('orders/B-1')).entry?.text);",
+    `await store.queue('reviews').add(0, { id: 'R', keepResult: '1h' });
+    ${reminderSample.replace("'7d'", "'1s'").replace("'2d'", '100')}`,
+    "console.log('review', await store.queue('reviews').result('R'));",
+  ]);
+  const expected = [
+    'please approve [ 250, 900 ]',
+    'ann approved: paid 250, paid 900',
+    'saga paid',
+    'please review R',
+    'review expired',
+  ];
+  expect(outputLines.filter((line) => expected.includes(line))).toEqual(expected);
 });
 
 it('the code fragments in docs/guides/embedding.md compile and behave as documented', async () => {

@@ -102,7 +102,7 @@ await db.close();
 `;
 
 it('the outbox adds one job for each committed transaction, wherever a relay crashes or stalls', async () => {
-  const [, , sample = ''] = await readSamples('guides/queues');
+  const [, sample = ''] = await readSamples('guides/queues');
   const [output = ''] = await runSamples('outbox', buildProgram(sample));
   const { stops, handled, orders } = JSON.parse(output) as { stops: number; handled: string[]; orders: string[] };
   // A relay makes two reads, two adds and one delete. It crashes or stalls before and after each.
