@@ -316,7 +316,7 @@ export function queueContract(start: StartFixture): void {
     expect(await store.queue('mail').failed({ fromId: 'none', limit: 1 })).toMatchObject([{ id: 'none' }]);
   });
 
-  it('a job is not lost when its id is added again after the deduplication window', async (context) => {
+  it('an id stays taken beyond the deduplication window until its job has completed', async (context) => {
     const store = await context.open();
     const queue = store.queue<string>('mail');
     const expireDedupKeys = async (): Promise<void> => {
@@ -326,16 +326,13 @@ export function queueContract(start: StartFixture): void {
     const doneValues: unknown[] = [];
     await queue.add('waits', { id: 'A' });
     await expireDedupKeys();
-    expect(await queue.add('waits too', { id: 'A' })).toEqual({ id: 'A', isNew: true });
+    expect(await queue.add('waits too', { id: 'A' })).toEqual({ id: 'A', isNew: false });
     const handler = async ({ value }: Job<unknown>): Promise<void> => {
-      if (value === 'waits') {
-        await expireDedupKeys();
-        expect(await queue.add('added meanwhile', { id: 'A' })).toEqual({ id: 'A', isNew: true });
-      }
-      doneValues.push(value);
+      doneValues.push(value, await queue.add('added meanwhile', { id: 'A' }));
     };
-    await runWorkerUntil(context, store, handler, () => doneValues.length === 3);
-    expect(doneValues).toEqual(['waits', 'waits too', 'added meanwhile']);
+    await runWorkerUntil(context, store, handler, () => hasNoJob(store));
+    expect(doneValues).toEqual(['waits', { id: 'A', isNew: false }]);
+    expect(await queue.add('added afterwards', { id: 'A' })).toEqual({ id: 'A', isNew: true });
   });
 
   it('waiting jobs can be listed, counted, cancelled and rescheduled', async (context) => {

@@ -2,7 +2,6 @@
  * Runs or replays the steps and waits of one attempt (Q14 to Q16 in SPEC.md). `step-log.ts` stores their results, and
  * `waits/open-waits.ts` finishes the waits.
  */
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { toJson } from '../../recipes/shared/arguments.ts';
 import { errorText } from '../../recipes/shared/error-text.ts';
 import { findObserver } from '../../store/simulator.ts';
@@ -24,6 +23,9 @@ interface StepCall {
   readonly name: string;
   isRunning: boolean;
 }
+
+// An import would fail in bundlers for browsers, which resolve this module although they leave it out.
+const { AsyncLocalStorage } = process.getBuiltinModule('node:async_hooks');
 
 /** The step whose function has started the current code. */
 const enclosingStep = new AsyncLocalStorage<StepCall>();

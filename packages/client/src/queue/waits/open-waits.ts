@@ -105,7 +105,8 @@ export class OpenWaits {
       workflow.waits.some((each) => each.name === name)
         ? null
         : { workflow: { ...workflow, isGuarded: true, waits: [...workflow.waits, wait] }, operations };
-    if (operations !== undefined) await log.saveAlone(change);
+    if (operations !== undefined)
+      await log.saveAlone(change).catch((error: unknown) => Promise.reject(explainIfTooLarge(error, wait)));
     else if (findMessage(log.workflow, wait) === undefined) await log.save(change);
     findObserver()?.report(`starts ${type} "${name}" of job ${this.#attempt.job.payload.id}`);
     return wait;
@@ -236,6 +237,13 @@ export class OpenWaits {
     const { queue, job } = this.#attempt;
     return Math.max(queue.context.clock.wallMs(), parseDueMs(job.entry.sortKey));
   }
+}
+
+function explainIfTooLarge(error: unknown, { name, children }: Wait): unknown {
+  if (!(error instanceof ClientError) || error.code !== 'TooLarge') return error;
+  const problem = `The ${children?.count} children of "${name}" do not fit one request, so none was added`;
+  const message = `${problem}. Pass fewer or smaller ones, or use several calls of fanOut. ${error.message}`;
+  return new ClientError('TooLarge', error.outcome, message, { cause: error });
 }
 
 export function findMessage({ inbox }: Workflow, { name, type }: Wait): Message | undefined {

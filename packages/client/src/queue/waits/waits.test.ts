@@ -261,3 +261,12 @@ test('large backlogs in both lanes of a priority are served in order, before a l
   expect([started.length, started.at(-1)]).toEqual([3_001, -1]);
   expect(Math.max(...started.slice(0, -1).map((value, index) => Math.abs(value - index)))).toBeLessThan(300);
 });
+
+test('children that do not fit one request are not added, and the error says so', async () => {
+  const { queue, children, work, server } = start();
+  server.maxRequestBytes = 100_000;
+  await queue.add(0, { id: 'A' });
+  await work(fanOut(children, 1_000));
+  expect((await queue.get('A'))?.error).toMatch(/1000 children of "pay" do not fit one request/);
+  expect(await children.status()).toMatchObject({ waiting: 0 });
+});
