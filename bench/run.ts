@@ -38,6 +38,7 @@ import { benchSimulator, formatSimulator } from './simulator.ts';
 import { formatSizeTable } from './size/report.ts';
 import { benchSize } from './size/size.ts';
 import { benchSqlite, formatSqliteTable } from './sqlite.ts';
+import { benchWorkflows, formatWorkflows } from './workflows/workflows.ts';
 
 interface Benchmark {
   /** Whether the benchmark runs when none is named on the command line. */
@@ -88,6 +89,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
   ['queue-flow', { isDefault: false, run: createRunner(benchQueueFlow, formatQueueFlowTable) }],
   ['queue-soak', { isDefault: false, run: createRunner(benchQueueSoak, formatQueueSoakTable) }],
   ['queue-count', { isDefault: false, run: createRunner(benchQueueCount, formatQueueCountTable) }],
+  ['workflows', { isDefault: false, run: createRunner(benchWorkflows, formatWorkflows) }],
   ['lab', { isDefault: false, run: createRunner(benchLab, formatLabTable) }],
   ['pbs', { isDefault: false, run: (print, quick) => printReport(benchPbs(logProgress, quick), formatPbs, print) }],
   [
