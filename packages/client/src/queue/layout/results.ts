@@ -23,11 +23,15 @@ export function resultPrefix(keys: QueueKeys, id: string): string {
   return `${keys.results}${encodeName(id)}/`;
 }
 
+export function resultKey(keys: QueueKeys, id: string, origin: string): string {
+  return `${resultPrefix(keys, id)}${origin}`;
+}
+
 /** A result expires by the clock, because each new leader renews all leases. */
 export function putResult(keys: QueueKeys, sortKeys: SortKeyGenerator, origin: string, kept: KeptResult): Operation[] {
-  const resultKey = `${resultPrefix(keys, kept.id)}${origin}`;
+  const name = resultKey(keys, kept.id, origin);
   const expiry = sortKeys.create(kept.expiresMs - kept.finishedMs);
-  return [put(resultKey, JSON.stringify(kept)), put(`${keys.expiries}${expiry}`, resultKey.slice(keys.results.length))];
+  return [put(name, JSON.stringify(kept)), put(`${keys.expiries}${expiry}`, name.slice(keys.results.length))];
 }
 
 export function deleteExpiredResult(keys: QueueKeys, expiry: Entry): Operation {

@@ -10,7 +10,7 @@ import type { Entry, RangeResult, Span } from '../../store/types.ts';
 /** Maximum bytes in a transaction of several jobs. The request size limit is 1.5 MiB. */
 export const MAX_BATCH_BYTES = 1_000_000;
 const MAX_FLAT_OPERATIONS = 16;
-const MAX_READS = 128;
+export const MAX_READS = 128;
 
 /** Builds a nested transaction. */
 export function when(

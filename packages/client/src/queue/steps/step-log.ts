@@ -19,6 +19,7 @@ import {
 } from '../layout/payloads.ts';
 import { compare, packOperations, when } from '../layout/transactions.ts';
 import type { ClaimedJob } from '../worker/rounds.ts';
+import { commitShared, type PayloadWrite } from './shared-commits.ts';
 
 /** Returns the changed workflow and what commits with it, or null if the workflow has this change already. */
 export type Change = (
@@ -152,35 +153,45 @@ export class StepLog {
   /** Afterwards the payload has the changes that were not refused, and a higher version than before the call. */
   async #write(changes: readonly Change[]): Promise<Refusals> {
     const { storedPayload, claimList, position } = this.#job;
-    const { key } = storedPayload;
-    for (let mayBeApplied = false; ;) {
+    for (;;) {
       const { workflow, operations, refusals } = applyChanges({ ...this.#workflow, hasBegun: true }, changes);
       const version = this.#version;
-      const conditions = [this.#held, compare(key, 'version', 'equal', version)];
+      const text = this.#format(workflow);
+      const conditions = [this.#held, compare(storedPayload.key, 'version', 'equal', version)];
+      const writes = [put(storedPayload.key, text), ...operations];
       // A job that has begun a step runs to its end, even if `replace` has come first.
-      const writes = [put(key, this.#format(workflow)), del(replacedKey(claimList.key, position)), ...operations];
-      let sentCount = 0;
-      const { succeeded, read } = await retryUntilAnswered(
-        this.#context,
-        claimList.registration.heldKey.leaseLostSignal,
-        (limits) => {
-          mayBeApplied ||= ++sentCount > 1;
-          return this.#context.store.txn(conditions, writes, [when([this.#held], [get(key)])], limits);
-        },
-      );
-      if (succeeded) {
+      if (!this.#workflow.hasBegun) writes.push(del(replacedKey(claimList.key, position)));
+      const changedPayload = await this.#send({ conditions, writes, length: text.length }, operations.length === 0);
+      if (changedPayload === null) {
         this.#adopt(workflow, version + 1);
         return refusals;
       }
       // Either the response to this write was lost, or a message or a transaction of this attempt came first.
-      const payload = read[0]?.entries[0];
-      if (payload === undefined) {
-        const message = 'This attempt no longer holds its job, so it stores no more steps.';
-        throw new ClientError('Conflict', mayBeApplied ? 'unknown' : 'notApplied', message);
-      }
-      this.observe(payload);
+      this.observe(changedPayload);
       if (changes.every((change) => change(this.#workflow) === null)) return new Map();
     }
+  }
+
+  /** Resolves with null if the write was applied, and otherwise with the payload, whose version has changed. */
+  async #send(write: PayloadWrite, mayShare: boolean): Promise<Entry | null> {
+    const { storedPayload, claimList } = this.#job;
+    const { registration } = claimList;
+    const shared = mayShare ? await commitShared(this.#context, registration, write) : 'notApplied';
+    if (shared === 'applied') return null;
+    let sentCount = 0;
+    const readPayload = when([this.#held], [get(storedPayload.key)]);
+    const { succeeded, read } = await retryUntilAnswered(
+      this.#context,
+      registration.heldKey.leaseLostSignal,
+      (limits) => {
+        sentCount++;
+        return this.#context.store.txn(write.conditions, write.writes, [readPayload], limits);
+      },
+    );
+    const payload = succeeded ? null : read[0]?.entries[0];
+    if (payload !== undefined) return payload;
+    const outcome = shared === 'unknown' || sentCount > 1 ? 'unknown' : 'notApplied';
+    throw new ClientError('Conflict', outcome, 'This attempt no longer holds its job, so it stores no more steps.');
   }
 
   #adopt(workflow: Workflow, version: number): void {

@@ -137,3 +137,20 @@ test.each([
   }
   expect(await store.queue('a').get('A')).toEqual(expected && expect.objectContaining(expected));
 });
+
+test('the steps of different jobs share commits, and a conflict of one fails no other', async () => {
+  const { store, clock, server, client } = startVirtualStore();
+  const queue = store.queue<number, unknown>('a');
+  client.maxLatencyMs = 20;
+  const ids = Array.from({ length: 50 }, (_, index) => `${index}`);
+  await queue.addAll(ids.map((id) => ({ id, value: 0, keepResult: '1h' })));
+  const revisionBefore = server.revision;
+  const handler = async (job: Job<number>) => {
+    await job.step('first', () => (job.id === '7' ? queue.send('7', 'note', 1) : clock.sleep(10)));
+    for (const name of ['second', 'third']) await job.step(name, () => clock.sleep(10));
+    return job.attempt;
+  };
+  void queue.work(handler, { concurrency: ids.length });
+  expect(await Promise.all(ids.map((id) => queue.result(id)))).toEqual(ids.map(() => 1));
+  expect(server.revision - revisionBefore).toBeLessThan(2 * ids.length);
+});

@@ -1,17 +1,22 @@
 /** Reads all that is stored under a job's id at one revision. Neither `retry` nor an ack can hide a job from such a read. */
-import type { RecipeContext } from '../../recipes/shared/context.ts';
-import { get } from '../../store/operations.ts';
+import { type RecipeContext, retryUntilAnswered } from '../../recipes/shared/context.ts';
+import { get, type Operation } from '../../store/operations.ts';
 import type { Entry, RangeResult } from '../../store/types.ts';
+import { unlessAborted } from '../../support/deadline.ts';
 import { buildDeadLetterReads } from '../layout/dead-letters.ts';
 import { encodeName, parseOriginalSortKey } from '../layout/entries.ts';
 import type { QueueKeys } from '../layout/keys.ts';
 import { createWorkflow, parsePayload, parseRecord, type Workflow } from '../layout/payloads.ts';
 import { type KeptResult, parseResults, resultPrefix } from '../layout/results.ts';
 import type { SortKeyGenerator } from '../layout/sort-keys.ts';
-import { readInBatches } from '../layout/transactions.ts';
+import { chunk, MAX_READS, readInBatches } from '../layout/transactions.ts';
+import { RequestBatcher } from '../request-batcher.ts';
 
 /** It divides the size of a batch, so the reads for one id share a revision. */
 const READS_PER_ID = 4;
+
+/** Each queue object has its own keys. */
+const batchers = new WeakMap<QueueKeys, RequestBatcher<string, RangeResult[]>>();
 
 interface Scope {
   readonly context: RecipeContext;
@@ -39,22 +44,46 @@ export interface JobRecords {
   readonly unfinished: readonly UnfinishedJob[];
   /** Set only if the newest job with the id has completed. */
   readonly kept: KeptResult | undefined;
+  /** The stored results of all jobs with the id. */
+  readonly results: readonly Entry[];
   readonly revision: number;
 }
 
 export async function readRecords(scope: Scope, ids: readonly string[]): Promise<JobRecords[]> {
   const { context, keys, signal } = scope;
-  const reads = ids.flatMap((id) => [
-    get({ prefix: `${keys.payloads}${encodeName(id)}/` }),
-    get({ prefix: resultPrefix(keys, id) }),
-    ...buildDeadLetterReads(keys, id),
-  ]);
-  const results = await readInBatches(context, signal, reads);
+  const results = await readInBatches(
+    context,
+    signal,
+    ids.flatMap((id) => buildReads(keys, id)),
+  );
   return ids.map((id) => parseRecords(scope, id, results.splice(0, READS_PER_ID)));
 }
 
+/** Concurrent calls share a request. */
 export async function readRecordsOf(call: JobCall): Promise<JobRecords> {
-  return (await readRecords(call, [call.id]))[0] as JobRecords;
+  const { context, keys, signal, id } = call;
+  const batcher = batchers.get(keys) ?? createBatcher(context.store, keys);
+  batchers.set(keys, batcher);
+  const submit = () => unlessAborted(batcher.submit(id, READS_PER_ID / MAX_READS), signal);
+  return parseRecords(call, id, await retryUntilAnswered(context, signal, submit));
+}
+
+function createBatcher(store: RecipeContext['store'], keys: QueueKeys): RequestBatcher<string, RangeResult[]> {
+  return new RequestBatcher(async (ids) => {
+    const { read } = await store.txn(
+      [],
+      ids.flatMap((id) => buildReads(keys, id)),
+    );
+    return chunk(read, READS_PER_ID);
+  });
+}
+
+function buildReads(keys: QueueKeys, id: string): Operation[] {
+  return [
+    get({ prefix: `${keys.payloads}${encodeName(id)}/` }),
+    get({ prefix: resultPrefix(keys, id) }),
+    ...buildDeadLetterReads(keys, id),
+  ];
 }
 
 function parseRecords({ context, keys, sortKeys }: Scope, id: string, read: readonly RangeResult[]): JobRecords {
@@ -71,5 +100,5 @@ function parseRecords({ context, keys, sortKeys }: Scope, id: string, read: read
   const unfinished = [...live, ...failed];
   const [kept] = parseResults(results, id, context.clock.wallMs());
   const isNewest = kept !== undefined && unfinished.every(({ stored }) => stored.createRevision < kept.addedRevision);
-  return { unfinished, kept: isNewest ? kept : undefined, revision: (read[0] as RangeResult).revision };
+  return { unfinished, kept: isNewest ? kept : undefined, results, revision: (read[0] as RangeResult).revision };
 }

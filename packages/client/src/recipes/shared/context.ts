@@ -42,7 +42,7 @@ export function trackPendingWork<T>({ pendingWork }: RecipeContext, work: Promis
 }
 
 /** Timeout of the first attempt of an idempotent write, which must outlast a failover. It doubles with each retry. */
-const FIRST_ATTEMPT_TIMEOUT_MS = 1.25 * FAILOVER_MS;
+export const FIRST_ATTEMPT_TIMEOUT_MS = 1.25 * FAILOVER_MS;
 const MAX_ATTEMPT_TIMEOUT_MS = 20_000;
 
 const roundTripsByStore = new WeakMap<BasicStore, RoundTripEstimator>();
