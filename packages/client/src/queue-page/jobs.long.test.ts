@@ -159,3 +159,27 @@ test('pages through the running jobs', async (context) => {
   await runWorkerUntil(context, store, handler, () => listed.promise.then(() => true), { concurrency: ids.length });
   expect((await listed.promise).flat()).toEqual(ids);
 });
+
+test('says what a job waits for, links to its failed child, and shows its result', async (context) => {
+  const store = await context.open();
+  const queue = store.queue('mail');
+  await queue.add('parent', { id: 'A', keepResult: '1h' });
+  let isBroken = true;
+  const handler = (job: Job<unknown>) => {
+    if (job.id !== 'A') return isBroken ? Promise.reject(new Error('closed')) : 'paid';
+    return Promise.all([job.receive('<approval>'), job.fanOut('pay', [{ queue, value: 'child' }])]);
+  };
+  await runWorkerUntil(context, store, handler, async () => (await queue.failed()).length === 1, { attempts: 1 });
+  const childId = (await queue.failed())[0]?.id ?? '';
+  const send = await serve(queuePage(store, allowAll));
+  const page = await send('?queue=mail&list=waiting');
+  expect(visibleText(page)).toMatch(/1 job waits for a message\. 1 job waits for children\./);
+  expect(visibleText(page)).toMatch(
+    /A suspended Waits for the message (<|&lt;|&#60;)approval.*pay ?: 0 of 1 have ended/,
+  );
+  expect(visibleText(await send(findUrlByLabel(page, `<bdi>${childId}</bdi>`)))).toContain('Error: closed');
+  isBroken = false;
+  await Promise.all([queue.retryAll(), queue.send('A', '<approval>', 'yes')]);
+  await runWorkerUntil(context, store, handler, async () => (await queue.get('A'))?.state === 'done');
+  expect(visibleText(await send('?queue=mail&list=waiting&job=A'))).toMatch(/A completed .* Result: .*yes.*paid/);
+});

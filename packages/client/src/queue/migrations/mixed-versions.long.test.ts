@@ -5,7 +5,7 @@ import { buildRelease, isInHistory, LATEST_RELEASE } from '@polder/test-support/
 import { seedCount } from '@polder/test-support/seeds';
 import { expect, onTestFinished, test } from 'vitest';
 import { withRecipes } from '../../connect/with-recipes.ts';
-import type { Job } from '../../store/types.ts';
+import type { Job, Queue } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
@@ -128,5 +128,38 @@ test.runIf(isInHistory(LATEST_RELEASE))(
     await old?.retry('A');
     expect(await queue?.cancelAll()).toBe(0);
     expect((await queue?.get('A'))?.steps).toEqual([{ name: 'charge', value: 1 }]);
+  },
+);
+
+test.runIf(isInHistory(LATEST_RELEASE))(
+  "the latest release's worker leaves workflows alone, and its `retry` keeps their waits and results",
+  async () => {
+    const released = await loadRelease();
+    const clock = new VirtualClock();
+    onTestFinished(() => clock.stop());
+    const server = new VirtualServer(clock);
+    const [oldQueue, queue] = [released, current].map((version) =>
+      version.withRecipes(version.embeddedStore(server.connect(), { clock }), clock).queue('q'),
+    ) as [Queue<unknown>, Queue<unknown>];
+    const work = async (worked: Queue<unknown>, handler: (job: Job<unknown>) => unknown) => {
+      const stop = new AbortController();
+      const worker = worked.work(handler, { attempts: 1, signal: stop.signal });
+      await clock.sleep(10_000);
+      stop.abort();
+      await worker;
+    };
+    const oldRuns: string[] = [];
+    const runOldWorker = () => work(oldQueue, ({ id }) => void oldRuns.push(id));
+    await queue.add(0, { id: 'kept', keepResult: '1h' });
+    await oldQueue.add(0, { id: 'sleeps', after: '15s' });
+    await queue.add(0, { id: 'plain' });
+    await runOldWorker();
+    await work(queue, (job) => (job.id === 'kept' ? Promise.reject(new Error('once')) : job.sleep('nap', '10s')));
+    await queue.send('kept', 'answer', 'yes');
+    await oldQueue.retry('kept');
+    await runOldWorker();
+    await work(queue, (job) => (job.id === 'kept' ? job.receive('answer') : job.sleep('nap', '1h')));
+    expect([oldRuns, await queue.result('kept')]).toEqual([['plain'], 'yes']);
+    expect(await queue.status()).toEqual({ waiting: 0, running: 0, isPaused: false });
   },
 );
