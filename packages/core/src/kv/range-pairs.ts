@@ -41,13 +41,10 @@ export interface PairSourceOptions {
   readonly stepSize: StepSize;
 }
 
-export function createPairSource(request: RangeRequest, options: PairSourceOptions, view: VersionsView): PairSource {
+export function createPairSource(request: RangeRequest, options: PairSourceOptions): PairSource {
   const { sortTarget = 'key', sortOrder = 'none' } = request;
-  const isDescending = sortTarget === 'key' && sortOrder === 'descend';
-  // Past versions can be scanned only in ascending order.
-  if (sortTarget !== 'key' || (isDescending && options.revision < view.revision))
-    return new SortedPairs(request, options);
-  return new PairsByKey(request, options, isDescending);
+  if (sortTarget !== 'key') return new SortedPairs(request, options);
+  return new PairsByKey(request, options, sortOrder === 'descend');
 }
 
 class PairsByKey implements PairSource {

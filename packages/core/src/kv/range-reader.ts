@@ -30,7 +30,7 @@ export class RangeReader {
     this.#stepSize = stepSize;
     this.#pairSource = countOnly
       ? null
-      : createPairSource(request, { range: this.#range, revision: this.#revision, stepSize }, view);
+      : createPairSource(request, { range: this.#range, revision: this.#revision, stepSize });
   }
 
   /**

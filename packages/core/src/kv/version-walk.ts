@@ -1,6 +1,6 @@
 /** Iterates over the versions of a key range as of a given revision. Each step does a bounded amount of work. */
 import { compareBytes } from '../base/bytes.ts';
-import { isEmpty, type KeyRange, successor } from './bounds.ts';
+import { isEmpty, isWithin, type KeyRange, successor } from './bounds.ts';
 import { encodePastKey, generationPrefix, pastKeyPrefix, revisionToGeneration } from './past-key.ts';
 import type { StepSize } from './step-size.ts';
 import type { Version } from './version.ts';
@@ -20,7 +20,6 @@ export class VersionWalk {
   #to: Uint8Array | null;
   #isDone = false;
 
-  /** Descending order is supported only if `revision` is the current revision of the view passed to `next`. */
   constructor({ from, to }: KeyRange, revision: number, stepSize: StepSize, isDescending = false) {
     this.#stepSize = stepSize;
     this.#from = from;
@@ -51,9 +50,7 @@ export class VersionWalk {
 
   #stepAtCurrentRevision(view: VersionsView, maxCount: number): Version[] {
     const { versions, lastKey } = this.#readCurrent(view, maxCount);
-    if (lastKey === null) this.#isDone = true;
-    else if (this.isDescending) this.#setRemainingRange(this.#from, lastKey);
-    else this.#setRemainingRange(successor(lastKey), this.#to);
+    this.#advanceTo(this.#boundaryAfter(lastKey));
     return versions;
   }
 
@@ -79,7 +76,7 @@ export class VersionWalk {
 
   /**
    * Reads a batch of current versions, and the past versions in the same part of the range. If there are too many past
-   * versions, the step ends at an earlier key.
+   * versions, the step covers a smaller part.
    */
   #stepAtPastRevision(view: VersionsView, maxCount: number): Version[] {
     const { versions, lastKey } = this.#readCurrent(view, maxCount);
@@ -92,43 +89,38 @@ export class VersionWalk {
       this.#stepSize.minPastPerGeneration,
       Math.floor(this.#stepSize.maxPastVersions / (lastGeneration - firstGeneration + 1)),
     );
-    let end = lastKey === null ? this.#to : successor(lastKey);
-    let stoppedEarly = lastKey !== null;
+    let boundary = this.#boundaryAfter(lastKey);
     for (let generation = firstGeneration; generation <= lastGeneration; generation++) {
-      const stopKey = this.#scanGeneration(view, generation, end, maxCostPerGeneration, found);
-      if (stopKey === null) continue;
-      end = stopKey;
-      stoppedEarly = true;
+      const stopKey = this.#scanGeneration(view, generation, this.#rangeUntil(boundary), maxCostPerGeneration, found);
+      if (stopKey !== null) boundary = this.isDescending ? successor(stopKey) : stopKey;
     }
-    const endKey = end;
-    if (!stoppedEarly || endKey === null) this.#isDone = true;
-    else this.#setRemainingRange(endKey, this.#to);
-    const inRange = endKey === null ? found : found.filter(({ key }) => compareBytes(key, endKey) < 0);
-    return inRange.sort((a, b) => compareBytes(a.key, b.key));
+    const covered = this.#rangeUntil(boundary);
+    this.#advanceTo(boundary);
+    const sign = this.isDescending ? -1 : 1;
+    return found.filter(({ key }) => isWithin(covered, key)).sort((a, b) => sign * compareBytes(a.key, b.key));
   }
 
   /**
-   * Scans one generation (a block of revisions, see past-key.ts) up to key `end`, and appends to `found` the versions
-   * that were current at the walk's revision. Returns the key at which `maxCost` was used up, or null if the scan
-   * reached `end`.
+   * Scans `range` in one generation (a block of revisions, see past-key.ts), and appends to `found` the versions that
+   * were current at the walk's revision. Returns the first key that was not read because `maxCost` was used up, or null
+   * if the scan covered the range.
    */
   #scanGeneration(
     view: VersionsView,
     generation: number,
-    end: Uint8Array | null,
+    range: KeyRange,
     maxCost: number,
     found: Version[],
   ): Uint8Array | null {
-    const to = end === null ? generationPrefix(generation + 1) : pastKeyPrefix(generation, end);
-    let from: Uint8Array | null = pastKeyPrefix(generation, this.#from);
+    let from = pastKeyPrefix(generation, range.from);
+    let to = range.to === null ? generationPrefix(generation + 1) : pastKeyPrefix(generation, range.to);
     let readCost = 0;
     let stopKey: Uint8Array | null = null;
-    while (from !== null && compareBytes(from, to) < 0) {
-      const start: Uint8Array = from;
-      from = null;
+    for (let shouldScan = true; shouldScan && compareBytes(from, to) < 0;) {
+      shouldScan = false;
       let key: Uint8Array | null = null;
       let skippedCost = 0;
-      view.past.scan(start, to, (_, version) => {
+      view.past[this.isDescending ? 'scanBackward' : 'scan'](from, to, (_, version) => {
         if (key === null || compareBytes(version.key, key) !== 0) {
           if (readCost >= maxCost) stopKey = version.key;
           if (stopKey !== null) return false;
@@ -140,8 +132,13 @@ export class VersionWalk {
         if (wasCurrent(version, this.#revision)) found.push(version);
         else skippedCost += cost;
         if (skippedCost < SEEK_THRESHOLD) return true;
-        if (version.endRevision <= this.#revision) this.#seekPastVersion(view, generation, key, found);
-        from = pastKeyPrefix(generation, successor(key));
+        const mayMatchLater = this.isDescending
+          ? version.modRevision > this.#revision
+          : version.endRevision <= this.#revision;
+        if (mayMatchLater) this.#seekPastVersion(view, generation, key, found);
+        if (this.isDescending) to = pastKeyPrefix(generation, key);
+        else from = pastKeyPrefix(generation, successor(key));
+        shouldScan = true;
         return false;
       });
     }
@@ -158,6 +155,24 @@ export class VersionWalk {
       if (wasCurrent(version, this.#revision)) found.push(version);
       return false;
     });
+  }
+
+  /** Returns the bound between `key` and the keys that the walk visits after it. Null stands for the walk's end. */
+  #boundaryAfter(key: Uint8Array | null): Uint8Array | null {
+    return key === null || this.isDescending ? key : successor(key);
+  }
+
+  /** Returns the part of the remaining range that the walk visits before it reaches `boundary`. */
+  #rangeUntil(boundary: Uint8Array | null): KeyRange {
+    return this.isDescending
+      ? { from: boundary ?? this.#from, to: this.#to }
+      : { from: this.#from, to: boundary ?? this.#to };
+  }
+
+  #advanceTo(boundary: Uint8Array | null): void {
+    if (boundary === null) this.#isDone = true;
+    else if (this.isDescending) this.#setRemainingRange(this.#from, boundary);
+    else this.#setRemainingRange(boundary, this.#to);
   }
 
   #setRemainingRange(from: Uint8Array, to: Uint8Array | null): void {
