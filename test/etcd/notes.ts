@@ -71,6 +71,11 @@ export const RPCS: readonly Note[] = [
 /** Names are `Message.field`. Fields that behave as in etcd are listed in `SAME_FIELDS`. */
 export const FIELDS: readonly Note[] = [
   [
+    'RangeRequest.skip_count',
+    'only Polder',
+    'Field 1000. The response’s `count` is then undefined, so a read with a `limit` costs the same in a range of any size',
+  ],
+  [
     'CompactionRequest.physical',
     'different',
     'The response is sent once the compaction is applied. Space is freed incrementally',

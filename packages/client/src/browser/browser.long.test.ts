@@ -1,6 +1,7 @@
 /** Tests the browser client in Node. `test/browser/chromium` tests it in a real browser. */
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
+import { checkPagesAgainstModel } from '@polder/test-support/contracts/range-contract';
 import { failureOf } from '@polder/test-support/failure';
 import { freePort } from '@polder/test-support/ports';
 import { type ProxiedServer, startPolder } from '@polder/test-support/proxied-server';
@@ -35,6 +36,11 @@ it('reads, writes and deletes strings and bytes', async () => {
   const { entries, more } = await store.range({ prefix: 'a/' }, { limit: 1 });
   expect([entries.map((entry) => entry.key), more]).toEqual([['a/bytes'], true]);
   expect(await store.delete({ prefix: 'a/' })).toEqual({ revision: revision + 2, deleted: 2 });
+});
+
+it('lists pages as a model does', async () => {
+  await using emptyStore = await connect([url], { prefix: 'pages/' });
+  await checkPagesAgainstModel(emptyStore, 1);
 });
 
 it('executes transactions with txn and with transact', async () => {

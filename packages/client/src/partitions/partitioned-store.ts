@@ -8,6 +8,7 @@ import {
   type Step,
   spanOf,
 } from '../store/operations.ts';
+import { toRangeResult } from '../store/pages.ts';
 import { spanContains } from '../store/transact.ts';
 import type {
   Bytes,
@@ -15,6 +16,8 @@ import type {
   Entry,
   GetResult,
   Lease,
+  PageOptions,
+  RangePage,
   RangeResult,
   Span,
   Store,
@@ -31,9 +34,7 @@ import { PARTITION_KEY, type Placement } from './placement.ts';
 import { partitionOf, partitionOfSpan } from './rendezvous-hash.ts';
 import { CheckedTransaction, getKeySpans, RoutingProbe } from './transaction.ts';
 
-type StoreParameters<Name extends 'get' | 'range' | 'put' | 'delete' | 'watch' | 'follow' | 'transact'> = Parameters<
-  Store[Name]
->;
+type StoreParameters<Name extends 'get' | 'put' | 'delete' | 'watch' | 'follow' | 'transact'> = Parameters<Store[Name]>;
 
 const CROSS_CLUSTER_REASON = 'Each cluster counts its own revisions, and these keys are on several clusters';
 const COLOCATION_ADVICE = 'Keys with the same first segment (the part before the first slash) are on the same cluster.';
@@ -58,22 +59,25 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   }
 
   /** If the span covers several clusters, the result's `revision` is 0, because each cluster counts its own. */
-  async range(span: Span, options: StoreParameters<'range'>[1] = {}): Promise<RangeResult> {
+  async range(span: Span, options: PageOptions = {}): Promise<RangeResult & RangePage> {
     const keySpan = spanOf(span);
     const store = this.#storeOfSpan(keySpan);
     if (store !== null) return store.range(span, options);
     const { revision, limit = Infinity } = options;
     if (revision !== undefined)
       throw misuseError(`A range cannot be read at a revision here. ${CROSS_CLUSTER_REASON}. ${COLOCATION_ADVICE}`);
+    // The caller may reuse its options while the requests are in flight.
+    options = { ...options };
     // Read one extra entry, because each result may include the internal `PARTITION_KEY`, which is filtered out.
     const perStoreOptions = limit === Infinity ? options : { ...options, limit: limit + 1 };
     const results = await Promise.all(this.#stores.map((each) => each.range(span, perStoreOptions)));
     const entries = results.flatMap((each) => each.entries).filter(({ key }) => key !== PARTITION_KEY);
     entries.sort((left, right) => Buffer.compare(left.keyBytes, right.keyBytes));
+    if (options.order === 'descending') entries.reverse();
     const more = entries.length > limit || results.some((each) => each.more);
     const hiddenKeyCount = spanContains(keySpan, keyBytes(PARTITION_KEY)) ? results.length : 0;
     const count = results.reduce((sum, each) => sum + each.count, -hiddenKeyCount);
-    return { entries: entries.slice(0, limit), more, count, revision: 0 };
+    return toRangeResult({ entries: entries.slice(0, limit), more, count, revision: 0 }, options);
   }
 
   async put(key: Bytes, value: Bytes, options: StoreParameters<'put'>[2] = {}): Promise<{ readonly revision: number }> {

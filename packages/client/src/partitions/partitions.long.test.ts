@@ -1,3 +1,4 @@
+import { checkPagesAgainstModel } from '@polder/test-support/contracts/range-contract';
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { withRecipes } from '../connect/with-recipes.ts';
@@ -60,6 +61,10 @@ describe('calls', () => {
     expect((await Promise.all(valuesByCluster)).sort()).toEqual(['x', 'y']);
     expect((await store.range({ prefix: `${A}/` })).entries.map((entry) => entry.key)).toEqual([`${A}/1`]);
     expect(await store.delete({ prefix: `${B}/` })).toMatchObject({ deleted: 1 });
+  });
+
+  test.each([1, 2, 3])('pages across clusters match a model (seed %i)', async (seed) => {
+    await checkPagesAgainstModel(await partitioned(openClients(0, 1, 2)), seed, false);
   });
 
   test('a cross-cluster range is sorted, can be paginated, and hides the internal metadata key', async () => {

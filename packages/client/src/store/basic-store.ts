@@ -19,6 +19,7 @@ import {
   type Step,
   spanOf,
 } from './operations.ts';
+import { isPage, PAGE_VALIDATORS, spanAfterCursor, toRangeResult } from './pages.ts';
 import type {
   BasicStore,
   Bytes,
@@ -26,6 +27,8 @@ import type {
   Entry,
   GetResult,
   Lease,
+  PageOptions,
+  RangePage,
   RangeResult,
   RequestOptions,
   Span,
@@ -125,9 +128,11 @@ export class TransportStore implements BasicStore {
     return { entry: entries[0] ?? null, revision };
   }
 
-  async range(span: Span, options: Parameters<BasicStore['range']>[1] = {}): Promise<RangeResult> {
-    checkOptions('range', options, ['signal', 'timeout', 'revision', 'limit']);
-    return this.#read(spanOf(span), options);
+  async range(span: Span, options: PageOptions = {}): Promise<RangeResult & RangePage> {
+    checkOptions('range', options, ['signal', 'timeout', 'revision', 'limit'], PAGE_VALIDATORS);
+    // The caller may reuse its options while the request is in flight.
+    options = { ...options };
+    return toRangeResult(await this.#read(spanAfterCursor(spanOf(span), options), options), options);
   }
 
   async put(key: Bytes, value: Bytes, options: Parameters<BasicStore['put']>[2] = {}): Promise<{ revision: number }> {
@@ -192,11 +197,7 @@ export class TransportStore implements BasicStore {
 
   async #read(
     span: KeySpan,
-    {
-      revision,
-      limit,
-      ...options
-    }: NonNullable<Parameters<BasicStore['get']>[1]> & { readonly limit?: number | undefined },
+    { revision, limit, ...options }: NonNullable<Parameters<BasicStore['get']>[1]> & PageOptions,
   ): Promise<RangeResult> {
     const response = await this.#transport.call(
       {
@@ -204,6 +205,8 @@ export class TransportStore implements BasicStore {
         ...this.#keyspace.prefixRange(span),
         ...(revision === undefined ? {} : { revision }),
         ...(limit === undefined ? {} : { limit }),
+        ...(options.order === 'descending' ? { sortOrder: 'descend' } : {}),
+        ...(isPage(options) ? { skipCount: true } : {}),
       },
       options,
     );

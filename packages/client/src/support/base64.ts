@@ -9,3 +9,10 @@ export function toBase64(bytes: Uint8Array): string {
   }
   return btoa(text);
 }
+
+export function fromBase64(base64: string): Uint8Array {
+  const text = atob(base64);
+  const bytes = new Uint8Array(text.length);
+  for (let offset = 0; offset < text.length; offset++) bytes[offset] = text.charCodeAt(offset);
+  return bytes;
+}

@@ -109,6 +109,8 @@ describe('a range that is read in steps', () => {
               throw new Error('expected a range response');
             const { kvs, more: hasMore, count } = expected.response;
             expect(readInSteps(machine, request, countCache, size)).toEqual({ kvs, more: hasMore, count });
+            const uncounted = readInSteps(machine, { ...request, skipCount: true }, countCache, size);
+            expect(uncounted).toEqual({ kvs, more: hasMore, count: options.countOnly ? count : 0 });
           }
         },
       ),
@@ -157,5 +159,40 @@ describe('a range that is read in steps', () => {
       ({ kvs, count } = next);
     }
     expect(count).toBe(100);
+  });
+
+  test.each([
+    ['ascend', 'current'],
+    ['descend', 'current'],
+    ['ascend', 'past'],
+    ['descend', 'past'],
+  ] as const)('a page without a count does the same work in a long range (%s, %s revision)', (sortOrder, age) => {
+    const makeKey = (index: number): Uint8Array => utf8(`k${String(index).padStart(5, '0')}`);
+    const countKeysTouched = (keyCount: number): number => {
+      const machine = createMachineAt(1);
+      for (let index = 0; index < keyCount; index++) apply(machine, { type: 'put', key: makeKey(index) });
+      const revision = age === 'past' ? machine.revision() : 0;
+      for (let index = 0; index < keyCount; index += 2) apply(machine, { type: 'put', key: makeKey(index) });
+      const view = machine.versions.view();
+      let touchedCount = 0;
+      for (const store of [view.current, view.past]) {
+        for (const method of ['scan', 'scanBackward'] as const) {
+          const scan = store[method].bind(store);
+          store[method] = (from, to, visit) =>
+            scan(from, to, (key, version) => ++touchedCount > 0 && visit(key, version));
+        }
+        const count = store.count.bind(store);
+        store.count = (from, to) => {
+          touchedCount += count(from, to);
+          return count(from, to);
+        };
+      }
+      const range = { key: makeKey(10), rangeEnd: makeKey(keyCount - 10) };
+      const request = { type: 'range', ...range, limit: 20, revision, sortOrder, skipCount: true } as const;
+      const reader = new RangeReader(request, view, new CountCache());
+      while (!reader.isDone) reader.next(view);
+      return touchedCount;
+    };
+    expect(countKeysTouched(5_000)).toBe(countKeysTouched(100));
   });
 });

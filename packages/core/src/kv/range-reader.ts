@@ -17,17 +17,19 @@ export class RangeReader {
   readonly #revision: number;
   readonly #countCache: CountCache;
   readonly #stepSize: StepSize;
+  readonly #skipsCount: boolean;
   /** The source of the key-value pairs, or null for a count-only request. */
   readonly #pairSource: PairSource | null;
   #counter: KeyCounter | null = null;
   #count: number | null = null;
 
   constructor(request: RangeRequest, view: VersionsView, countCache: CountCache, stepSize = DEFAULT_STEP_SIZE) {
-    const { key, rangeEnd, revision = 0, countOnly = false } = request;
+    const { key, rangeEnd, revision = 0, countOnly = false, skipCount = false } = request;
     this.#range = { from: key, to: upperBound(key, rangeEnd) };
     this.#revision = revision > 0 ? revision : view.revision;
     this.#countCache = countCache;
     this.#stepSize = stepSize;
+    this.#skipsCount = skipCount && !countOnly;
     this.#pairSource = countOnly
       ? null
       : createPairSource(request, { range: this.#range, revision: this.#revision, stepSize });
@@ -41,7 +43,7 @@ export class RangeReader {
     return this.#pairSource?.more ?? false;
   }
 
-  /** Number of keys in the range. */
+  /** Number of keys in the range, or 0 with `skipCount`. */
   get count(): number {
     return this.#count ?? 0;
   }
@@ -56,12 +58,14 @@ export class RangeReader {
   }
 
   get isDone(): boolean {
+    if (this.#skipsCount) return this.#pairSource?.isDone === true;
     return this.#count !== null || this.errorCode !== null;
   }
 
   /** Runs the next step, and returns the pairs found, if any. */
   next(view: VersionsView): readonly KeyValue[] {
     const pairs = this.#pairSource?.isDone === false ? this.#pairSource.next(view) : NO_PAIRS;
+    if (this.#skipsCount) return pairs;
     // Counting gets a separate step, unless nothing is left to count.
     if (pairs === NO_PAIRS || (this.#pairSource?.isDone === true && isEmpty(this.#pairSource.remainingRange)))
       this.#countRest(view);

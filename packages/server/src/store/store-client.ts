@@ -253,7 +253,9 @@ export class StoreClient extends HostedMember {
     const { local = false, ...callOptions } = withTimeoutMs(options);
     // The encode/decode round trip copies the request, whose bytes the caller may reuse. It also rejects fields of the
     // wrong type before they can crash the member.
-    const copy = decodeKvRequest(encodeKvRequest(request));
+    let copy = decodeKvRequest(encodeKvRequest(request));
+    // The encoding omits `skipCount`.
+    if (request.type === 'range' && request.skipCount === true) copy = { ...(copy as typeof request), skipCount: true };
     if (local && !this.#catchUp.isDone) await this.#catchUp.wait(callOptions);
     const { result } = await this.#store.startRead(copy, { ...callOptions, serializable: local });
     return result.type === 'long' ? readWholeRange(result, callOptions, deepClone) : deepClone(result);

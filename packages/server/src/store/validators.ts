@@ -99,6 +99,7 @@ const OPERATIONS: { readonly [Type in RequestOp['type']]: Validator } = {
       maxModRevision: INTEGER,
       minCreateRevision: INTEGER,
       maxCreateRevision: INTEGER,
+      skipCount: BOOLEAN,
     },
     'key',
   ),

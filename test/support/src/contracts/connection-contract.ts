@@ -6,6 +6,7 @@ import { failureOf } from '../failure.ts';
 import { freePort } from '../ports.ts';
 import type { ProxiedServer } from '../proxied-server.ts';
 import { FaultyProxy } from '../proxy.ts';
+import { checkPagesAgainstModel } from './range-contract.ts';
 
 /** A generous timeout, because a busy machine may be much slower than the default allows. */
 const LONG_TIMEOUT = { timeout: '60s' };
@@ -45,6 +46,16 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
       expect(await store.delete({ prefix: '' })).toMatchObject({ deleted: 2 });
       expect((await unprefixedStore.range({ prefix: '' })).entries.map((entry) => entry.key)).toEqual(['shoq']);
       expect(await store.get('a', { revision })).toMatchObject({ entry: { text: '{"n":1}' } });
+    });
+
+    it.each([
+      { seed: 1, prefix: 'pages/', batch: false },
+      { seed: 2, prefix: 'batched-pages/', batch: true },
+    ])('lists pages as a model does, with $prefix', async ({ seed, ...options }) => {
+      await using store = await openStore(options);
+      await using unprefixedStore = await openStore();
+      for (const neighbor of ['.', '0']) await unprefixedStore.put(options.prefix.replace('/', neighbor), 'outside');
+      await checkPagesAgainstModel(store, seed);
     });
 
     it('runs a transaction if its conditions hold', async () => {

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders, type RequestListener, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { type BasicStore, put, type Store } from '@polder/client';
+import { type BasicStore, put, type RangeResult, type Store } from '@polder/client';
 import { queueMetrics, queuePage } from '@polder/client/queue-page';
 import { afterAll, describe, expect } from 'vitest';
 import { type ContractContext, createTestFunction, SkippingClock, type StartFixture } from './world.ts';
@@ -100,7 +100,7 @@ async function writeFailedJobs(store: Store, name: string, ids: readonly string[
  * number of keys matched.
  */
 function createMeteredStore(store: BasicStore): { store: BasicStore; entriesRead: number; keysCounted: number } {
-  const record = ({ entries, count }: Awaited<ReturnType<BasicStore['range']>>): void => {
+  const record = ({ entries, count }: RangeResult): void => {
     meter.entriesRead += entries.length;
     meter.keysCounted += count;
   };

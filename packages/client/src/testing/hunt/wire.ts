@@ -41,7 +41,7 @@ export function encodeResponse(response: kv.ResponseOp): Uint8Array {
   }
 }
 
-/** Converts only the fields that Polder's client sets. It sorts in one way only, and never asks for previous values. */
+/** Converts only the fields that Polder's client sets. It never asks for previous values. */
 function requestFromWire({ $case, value }: WireRequest): kv.RequestOp {
   switch ($case) {
     case 'requestRange': {
@@ -56,7 +56,9 @@ function requestFromWire({ $case, value }: WireRequest): kv.RequestOp {
         limit: Number(limit),
         revision: Number(revision),
         maxCreateRevision: Number(value.maxCreateRevision),
-        ...(value.sortOrder === 0 ? {} : { sortTarget: 'create', sortOrder: 'descend' }),
+        sortOrder: value.sortOrder === 0 ? 'none' : 'descend',
+        sortTarget: value.sortTarget === 0 ? 'key' : 'create',
+        skipCount: value.skipCount === true,
       };
     }
     case 'requestPut':

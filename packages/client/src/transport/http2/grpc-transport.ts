@@ -80,5 +80,7 @@ export class GrpcTransport extends RemoteTransport {
 
 function bypassesBatcher(request: StoreRequest, options: { readonly allowStale?: boolean | undefined }): boolean {
   if (request.type === 'txn') return URGENT in options;
-  return request.type === 'range' && (options.allowStale === true || request.revision !== undefined);
+  if (request.type !== 'range') return false;
+  // A batch with writes goes through the log, where a page would cost as much as its whole span.
+  return options.allowStale === true || request.revision !== undefined || request.skipCount === true;
 }

@@ -11,7 +11,7 @@ import type {
 } from '../../generated/etcdserverpb/rpc.ts';
 import { Event_EventType as EventType, type KeyValue } from '../../generated/mvccpb/kv.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
-import { toBase64 } from '../../support/base64.ts';
+import { fromBase64, toBase64 } from '../../support/base64.ts';
 import type { MessageCodecs } from '../remote/wire.ts';
 
 /** A JSON object in a response. */
@@ -44,10 +44,7 @@ function toJson(value: unknown): unknown {
 }
 
 function decodeBytes(base64: unknown): Uint8Array {
-  const text = atob(decodeString(base64));
-  const bytes = new Uint8Array(text.length);
-  for (let offset = 0; offset < text.length; offset++) bytes[offset] = text.charCodeAt(offset);
-  return bytes;
+  return fromBase64(decodeString(base64));
 }
 
 function decodeString(value: unknown): string {

@@ -120,6 +120,7 @@ function rangeRequest(
     sortTarget,
     sortOrder,
     maxCreateRevision = 0,
+    skipCount,
   }: Omit<Extract<MemberOperation, { type: 'range' }>, 'type'>,
   serializable: boolean,
 ): RangeRequest {
@@ -137,6 +138,7 @@ function rangeRequest(
     maxModRevision: 0n,
     minCreateRevision: 0n,
     maxCreateRevision: BigInt(maxCreateRevision),
+    skipCount,
   };
 }
 

@@ -73,6 +73,7 @@ export function rangeFromWire(wire: WireRange): RangeRequest {
     maxModRevision: toSafeInteger(wire.maxModRevision),
     minCreateRevision: toSafeInteger(wire.minCreateRevision),
     maxCreateRevision: toSafeInteger(wire.maxCreateRevision),
+    skipCount: wire.skipCount === true,
   };
 }
 
