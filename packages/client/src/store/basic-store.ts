@@ -1,7 +1,9 @@
 /** Implements the primitives of a store on top of any transport. */
 import { yieldToEventLoop } from '../support/clock.ts';
 import { toTtlMs } from '../support/duration.ts';
+import { ClientError } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
+import type { RequestLimits } from '../support/request-limits.ts';
 import type { MemberOperation } from './embedded-member.ts';
 import { toEntry, type WireEntry } from './entry.ts';
 import { type KeyRange, Keyspace } from './keyspace.ts';
@@ -20,6 +22,7 @@ import {
   spanOf,
 } from './operations.ts';
 import { isPage, PAGE_VALIDATORS, spanAfterCursor, toRangeResult } from './pages.ts';
+import { explainTooLarge } from './too-large.ts';
 import type {
   BasicStore,
   Bytes,
@@ -88,6 +91,8 @@ export interface Transport {
     request: StoreRequest,
     options: RequestOptions & { readonly allowStale?: boolean | undefined },
   ): Promise<StoreResponse>;
+  /** Returns the limits that the server has reported with a `TooLarge` error, if any. */
+  findLimits?(error: ClientError): RequestLimits | undefined;
   /** Without `from`, yields all changes after this call, even if iteration starts later. */
   watch(
     range: KeyRange,
@@ -162,10 +167,15 @@ export class TransportStore implements BasicStore {
     checkTxnArgument(then, 'The second argument of txn', 'operation');
     checkTxnArgument(otherwise, 'The third argument of txn', 'operation');
     checkOptions('txn', options, ['signal', 'timeout']);
-    const { succeeded, revision, readResults } = await this.#transport.call(
-      this.#toTxnRequest(when, then, otherwise),
-      options,
-    );
+    const request = this.#toTxnRequest(when, then, otherwise);
+    let response: StoreResponse;
+    try {
+      response = await this.#transport.call(request, options);
+    } catch (error) {
+      if (!(error instanceof ClientError) || error.code !== 'TooLarge') throw error;
+      throw explainTooLarge(error, request, this.#transport.findLimits?.(error));
+    }
+    const { succeeded, revision, readResults } = response;
     return {
       succeeded,
       revision,

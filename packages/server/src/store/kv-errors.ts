@@ -16,10 +16,13 @@ import { OperationError } from '../base/errors.ts';
  */
 export class KvError extends OperationError {
   readonly reason: KvErrorCode;
+  /** The member's limits, if the request exceeds them. */
+  declare readonly limits?: RequestLimits;
 
-  constructor(reason: KvErrorCode) {
+  constructor(reason: KvErrorCode, limits?: RequestLimits) {
     super(`${reason.charAt(0).toUpperCase()}${reason.slice(1)}`, 'notApplied', KV_ERRORS[reason].text);
     this.reason = reason;
+    if (limits !== undefined && (reason === 'tooManyOps' || reason === 'requestTooLarge')) this.limits = { ...limits };
   }
 
   static {
@@ -30,7 +33,7 @@ export class KvError extends OperationError {
 /** Throws a `KvError` if the request is malformed or too large. */
 export function checkRequest(request: KvRequest, limits?: RequestLimits): void {
   const problem = checkKvRequest(request, limits);
-  if (problem !== null) throw new KvError(problem);
+  if (problem !== null) throw new KvError(problem, limits);
 }
 
 /** Returns the response, which must have the given type. Throws a `KvError` if the store rejected the request. */

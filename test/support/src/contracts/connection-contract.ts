@@ -87,6 +87,33 @@ export function connectionContract(name: string, start: () => Promise<ProxiedSer
         expect(await failureOf(call)).toMatchObject({ code: 'Misused', outcome: 'notApplied' });
     });
 
+    it('names the size of a transaction that is too large, and the limits', async () => {
+      await using store = await openStore();
+      const names = Array.from({ length: 129 }, (_, index) => `many/${index}`);
+      const calls = {
+        'operations: 129, conditions: 0,': () =>
+          store.txn(
+            [],
+            [],
+            names.map((each) => put(each, '')),
+          ),
+        'operations: 1, conditions: 129,': () =>
+          store.transact(async (t) => {
+            await Promise.all(names.map((each) => t.get(each)));
+            t.put('a', '');
+          }, LONG_TIMEOUT),
+        'bytes: 1600073': () => store.txn([], [put('a', 'x'.repeat(1_600_000))]),
+        'bytes: 5000073': () => store.txn([], [put('a', 'x'.repeat(5_000_000))]),
+      };
+      for (const [size, call] of Object.entries(calls)) {
+        expect(await failureOf(call())).toMatchObject({
+          code: 'TooLarge',
+          outcome: 'notApplied',
+          message: expect.stringMatching(`${size}.* limits are 128 operations, 128 conditions and 1572864 bytes`),
+        });
+      }
+    });
+
     it('reports the outcome notApplied when the server rejects a request', async () => {
       await using store = await openStore();
       const { revision } = await store.put('a', '1');

@@ -1,7 +1,10 @@
+import { findLimitsDetail } from '../../grpc/limits-detail.ts';
 import { type LeaseOptions, type StoreRequest, type StoreResponse } from '../../store/basic-store.ts';
 import { requestLease } from '../../store/lease.ts';
 import type { Lease, RequestOptions } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
+import type { ClientError } from '../../support/error.ts';
+import type { RequestLimits } from '../../support/request-limits.ts';
 import { URGENT } from '../../support/urgent.ts';
 import { RequestSender } from '../remote/calls.ts';
 import { RemoteTransport } from '../remote/remote-transport.ts';
@@ -58,6 +61,10 @@ export class GrpcTransport extends RemoteTransport {
       return this.#batcher.sendInOrder(request, options, (limits) => super.call(request, limits));
     const { response, revision } = await this.#batcher.add(requestToWire(request) as BatchableRequest, options);
     return responseFromWire(response?.value ?? {}, revision);
+  }
+
+  findLimits({ cause }: ClientError): RequestLimits | undefined {
+    return findLimitsDetail(cause);
   }
 
   lease({ ttlSeconds, keepAlive }: LeaseOptions): Promise<Lease> {

@@ -28,6 +28,7 @@ import { type Clock, Moment, systemClock } from '../../support/clock.ts';
 import { toMilliseconds } from '../../support/duration.ts';
 import { ClientError, type ErrorCode, type Outcome, storeClosedError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
+import type { RequestLimits } from '../../support/request-limits.ts';
 
 const TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 25, maxMs: 100 };
@@ -78,6 +79,10 @@ export class MemberTransport implements Transport {
     const read = (limits: CallLimits): Promise<MemberResult> =>
       this.#member.read(memberRequest as MemberOperation, allowStale ? { ...limits, local: true } : limits);
     return this.#callWithRetries('read', { signal, timeout }, read, toStoreResponse);
+  }
+
+  findLimits({ cause }: ClientError): RequestLimits | undefined {
+    return (cause as { readonly limits?: RequestLimits } | undefined)?.limits;
   }
 
   watch(

@@ -1,8 +1,9 @@
 /** Translates the store's errors into etcd's codes and messages (etcd: api/v3rpc/rpctypes/error.go). */
 
+import { encodeLimitsDetail } from '@polder/client/internal/grpc/limits-detail';
 import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import { PolderError } from '@polder/core/internal';
-import { type InternalRequest, KV_ERRORS, type KvErrorCode } from '@polder/core/kv/internal';
+import { type InternalRequest, KV_ERRORS, type KvErrorCode, type RequestLimits } from '@polder/core/kv/internal';
 import { KvError } from '../../store/kv-errors.ts';
 import type { Store } from '../../store/store.ts';
 import { DEADLINE_EXCEEDED, STORE_DAMAGED, TIMED_OUT } from '../grpc/final-status.ts';
@@ -10,9 +11,9 @@ import { DEADLINE_EXCEEDED, STORE_DAMAGED, TIMED_OUT } from '../grpc/final-statu
 /** The etcd version that Polder reports. Clients use it for feature detection, and kubeadm rejects lower versions. */
 export const ETCD_VERSION = '3.5.24';
 
-export function etcdError(code: KvErrorCode): GrpcError {
+export function etcdError(code: KvErrorCode, limits?: RequestLimits): GrpcError {
   const { grpc, text } = KV_ERRORS[code];
-  return new GrpcError(grpc, text);
+  return new GrpcError(grpc, text, { details: limits === undefined ? [] : [encodeLimitsDetail(limits)] });
 }
 
 /**
@@ -20,7 +21,7 @@ export function etcdError(code: KvErrorCode): GrpcError {
  * signal.
  */
 export function toEtcdError(error: unknown, signal: AbortSignal): unknown {
-  if (error instanceof KvError) return etcdError(error.reason);
+  if (error instanceof KvError) return etcdError(error.reason, error.limits);
   if (!(error instanceof PolderError)) return error;
   const options = { cause: error };
   switch (error.code) {

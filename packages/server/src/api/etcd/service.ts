@@ -121,7 +121,7 @@ function kvMethod<Wire, Type extends KvResponse['type']>(
     try {
       const request = fromWire(decode(requestCodec, message));
       const readOnly = isReadOnly(request);
-      if (!readOnly && message.length > store.limits.requestBytes) throw etcdError('requestTooLarge');
+      if (!readOnly && message.length > store.limits.requestBytes) throw etcdError('requestTooLarge', store.limits);
       const outcome: StartedRead | Promise<StartedRead> = readOnly
         ? store.startRead(request, { serializable: isSerializable(request), signal })
         : store.propose(request, { signal });
