@@ -28,7 +28,7 @@ export interface WireEvent {
   readonly previous: WireEntry | null;
 }
 
-const KEY_DECODER = new TextDecoder('utf-8', { ignoreBOM: true });
+export const KEY_DECODER = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /** `prefixBytes` is the length of the store's prefix, which is stripped from the key. */
 export function toEntry(stored: WireEntry, prefixBytes: number): Entry {

@@ -40,6 +40,7 @@ export interface ErrorDetails {
   readonly from?: number | undefined;
   readonly endpoints?: ReadonlyMap<string, string> | undefined;
   readonly isContended?: true;
+  readonly key?: string | undefined;
 }
 
 /** The class of all errors that this package throws. */
@@ -49,6 +50,8 @@ export class ClientError extends Error {
   readonly outcome: Outcome;
   /** Set for `Compacted`: the oldest revision that can still be watched. */
   declare readonly from?: number;
+  /** Set for a `Conflict` of `transact`, if it can be determined: a key that changed, or whose condition is false. */
+  declare readonly key?: string;
   /** Set when `connect` fails: the error of each endpoint. */
   declare readonly endpoints?: ReadonlyMap<string, string>;
   /**
@@ -60,11 +63,12 @@ export class ClientError extends Error {
   declare readonly retryAfterMs?: number;
 
   constructor(code: ErrorCode, outcome: Outcome, message: string, details: ErrorDetails = {}) {
-    const { cause, from, endpoints, isContended } = details;
+    const { cause, from, endpoints, isContended, key } = details;
     super(message, cause === undefined ? undefined : { cause });
     this.code = code;
     this.outcome = outcome;
     if (from !== undefined) Object.assign(this, { from });
+    if (key !== undefined) Object.assign(this, { key });
     if (endpoints !== undefined) Object.assign(this, { endpoints: withJsonEntries(new Map(endpoints)) });
     if (isContended) Object.assign(this, { isContended });
   }

@@ -1,7 +1,7 @@
 import { type BasicStore, ClientError, del, get, key, put, type Store, type Transaction } from '@polder/client';
 import { expect } from 'vitest';
 import { putBinary } from './binary-keys.ts';
-import { type ContractContext, createTestFunction, type StartFixture } from './world.ts';
+import { type ContractContext, createTestFunction, SkippingClock, type StartFixture } from './world.ts';
 
 const LONG_TIMEOUT = { timeout: '60s' };
 
@@ -104,6 +104,45 @@ export function transactContract(start: StartFixture): void {
     });
   }
 
+  for (const [title, changedKey, interfere] of [
+    ['a key that it read is modified', 'b', (store) => store.put('b', '2')],
+    ['a key appears in a range that it read', 'x/y', (store) => store.put('x/y', '')],
+    ['a key is deleted from a range that it read', 'x/old', (store) => store.delete('x/old')],
+  ] satisfies [string, string, (store: Store) => Promise<unknown>][]) {
+    it(`names the key when it gives up because ${title}`, async (context) => {
+      const clock = new SkippingClock(context.world.clock);
+      const store = await context.open({ clock });
+      for (const name of ['a', 'b', 'x/old']) await store.put(name, '1');
+      const result = store.transact(async (t) => {
+        await Promise.all([t.get('a'), t.get('b'), t.range({ prefix: 'x/' })]);
+        await interfere(store);
+        // Leaves too little time for a second attempt.
+        clock.skip(31_000);
+        t.put('a', '2');
+      }, LONG_TIMEOUT);
+      const message = expect.stringContaining(`(key "${changedKey}")`);
+      await expect(result).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied', key: changedKey, message });
+    });
+  }
+
+  it('sends one `txn` for each attempt if it commits in the end', async (context) => {
+    let txnCount = 0;
+    const store = await context.open({
+      wrapStore: (inner) => ({
+        ...bindMethods(inner),
+        txn: (...input) => {
+          txnCount++;
+          return inner.txn(...input);
+        },
+      }),
+    });
+    await store.transact(async (t) => {
+      await increment(t);
+      if (txnCount === 0) await store.put('count', '7');
+    }, LONG_TIMEOUT);
+    expect(txnCount).toBe(2);
+  });
+
   it('`include` adds conditions and writes, and a false condition fails without a retry', async (context) => {
     const store = await context.open();
     await store.put('old', '1');
@@ -117,7 +156,7 @@ export function transactContract(start: StartFixture): void {
       });
     expect(await replace()).toBe('2');
     expect((await store.range({ prefix: '' })).entries.map((entry) => entry.key)).toEqual(['new']);
-    await expect(replace()).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied' });
+    await expect(replace()).rejects.toMatchObject({ code: 'Conflict', outcome: 'notApplied', key: 'old' });
     const conditionOnlyTxn = store.transact(async (t) => t.include(key('new').isAbsent()));
     await expect(conditionOnlyTxn).rejects.toMatchObject({ code: 'Conflict' });
     expect(runs).toBe(2);
