@@ -35,7 +35,9 @@ function listCalls(name) {
     .filter(([subpath, target]) => !subpath.includes('/internal') && typeof target !== 'string')
     .map(([, target]) => join(folder, target.default));
   const publicNames = new Set(entryPoints.flatMap((path) => listExports(path.replace(/\.js$/, '.d.ts'))));
-  const paths = globSync(`${folder}/dist/**/*.d.ts`).filter((path) => !/commonjs|generated|queue.registry/.test(path));
+  const paths = globSync(`${folder}/dist/**/*.d.ts`).filter(
+    (path) => !/commonjs|generated|queue.worker.registry/.test(path),
+  );
   return paths.flatMap((path) =>
     parse(path).program.body.flatMap(({ declaration }) => {
       const owner = declaration?.id?.name;

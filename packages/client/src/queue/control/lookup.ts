@@ -236,7 +236,14 @@ export class JobLookup {
         return { newSortKey, stored: entries.flat()[0] };
       });
       const [claims = [], workers = []] = results;
-      return { locations, claims: parseOpenClaims(claims), workers };
+      return {
+        locations,
+        claims: parseOpenClaims(
+          claims,
+          jobs.map(({ sortKey }) => sortKey),
+        ),
+        workers,
+      };
     };
     const result = await read([]);
     // All claims are read only for a job that is not waiting.

@@ -104,11 +104,14 @@ export function formatClaimList(jobs: readonly ListedJob[], claimedMs: number): 
   return JSON.stringify(list);
 }
 
-/** Returns the open claims. `stored` must contain complete claim lists, including their subkeys. */
-export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
+/**
+ * Returns the open claims. `stored` must contain complete claim lists, including their subkeys. With `sortKeys`, it
+ * parses only the lists that name one of them.
+ */
+export function parseOpenClaims(stored: readonly Entry[], sortKeys?: readonly string[]): OpenClaim[] {
   const byKey = new Map(stored.map((entry) => [entry.key, entry]));
   return stored
-    .filter((entry) => entry.key.endsWith('/'))
+    .filter((entry) => entry.key.endsWith('/') && (sortKeys?.some((sortKey) => entry.text.includes(sortKey)) ?? true))
     .flatMap((list) => {
       const { ms, jobs = [] } = parseObject<StoredList>(list) ?? {};
       return jobs.flatMap(([sortKey, fields, isStartRecorded], position) => {
