@@ -40,9 +40,10 @@ export function startScheduler(scope: WorkerScope, revision: number | null): voi
   const scheduler = new Scheduler(scope);
   const { context, keys } = scope;
   const timer = startMaintenanceTask(scope, async () => (await scheduler.scale.attempt(scheduler.step())) ?? 'again');
-  void watchPuts(scope, { prefix: keys.schedulerInbox }, revision, (change) =>
-    timer.scheduleIn(change === null ? 0 : parseDueMs(extractSortKey(change.key)) - context.clock.wallMs()),
-  );
+  void watchPuts(scope, { prefix: keys.schedulerInbox }, revision, (change) => {
+    const delayMs = change === null ? 0 : parseDueMs(extractSortKey(change.key)) - context.clock.wallMs();
+    timer.scheduleIn(Math.min(delayMs, LOOKAHEAD_MS));
+  });
   timer.wake();
 }
 
