@@ -1,13 +1,14 @@
 /**
- * The scenarios of `npm run hunt:client`: the recipes by default, and the job queue with `--export queue`. Their faults
- * heal. In `lasting` and `lastingQueue`, a slow link, a blocked event loop or a wrong clock lasts for the whole run. The
+ * The scenarios of `npm run hunt:client`: the recipes by default, and the job queue with `--export queue` or `workflows`.
+ * Their faults heal. In `lasting` and `lastingQueue`, a slow link, a blocked event loop or a wrong clock lasts for the whole run. The
  * environment variable `POLDER_BUG` injects a bug, and selects the scenario that catches it.
  */
 import { RECIPE_BUGS } from './bugs.ts';
 import { LASTING_BUGS } from './lasting/bugs.ts';
 import { lastingScenario } from './lasting/run.ts';
-import { QUEUE_BUGS } from './queue/bugs.ts';
+import { isWorkflowBug, QUEUE_BUGS } from './queue/bugs.ts';
 import { lastingQueueScenario, queueScenario } from './queue/run.ts';
+import { workflowScenario } from './queue/workflows/run.ts';
 import { recipesScenario } from './run.ts';
 
 const bugId = process.env['POLDER_BUG'];
@@ -20,7 +21,9 @@ if (bugId !== undefined && (recipeBug ?? queueBug ?? lastingBug) === undefined) 
 }
 
 export const queue = queueScenario(queueBug?.injection);
+export const workflows = workflowScenario(queueBug?.injection);
 export const lasting = lastingScenario(lastingBug?.injection);
 export const lastingQueue = lastingQueueScenario();
 const recipes = lastingBug === undefined ? recipesScenario(recipeBug?.injection) : lasting;
-export default queueBug === undefined ? recipes : queue;
+const jobs = queueBug !== undefined && isWorkflowBug(queueBug) ? workflows : queue;
+export default queueBug === undefined ? recipes : jobs;

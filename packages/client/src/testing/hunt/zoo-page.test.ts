@@ -128,6 +128,7 @@ invariants. Any change to the queue's code changes which seeds fail.
 
 \`\`\`
 npm run hunt:client -- --export queue --seeds 1000   # without injected bugs
+npm run hunt:client -- --export workflows            # waits, messages, children and results
 POLDER_BUG=client-lost-job-is-finished npm run hunt:client -- --seeds 1000
 \`\`\`
 

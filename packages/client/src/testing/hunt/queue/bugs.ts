@@ -24,6 +24,11 @@ export interface QueueBug extends ClientBug {
 const KEYS = new QueueKeys(QUEUE_NAME);
 const SPEC = 'queue/SPEC.md';
 
+/** Whether the search of workflows catches the bug, instead of that of plain jobs. */
+export function isWorkflowBug({ invariant }: QueueBug): boolean {
+  return ['Q16', 'Q17', 'Q18', 'Q19'].includes(invariant);
+}
+
 export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-add-is-not-idempotent',
@@ -192,6 +197,51 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     source: SPEC,
     injection: rewriteWrites(({ type, key }) => (type === 'delete' && key.startsWith(KEYS.errors) ? [] : undefined)),
   },
+  {
+    id: 'queue-suspension-misses-a-child',
+    invariant: 'Q16',
+    description:
+      'a suspension ignores the children that have ended since its attempt counted them, so the parent sleeps for ever',
+    source: SPEC,
+    injection: dropConditionsOn(KEYS.joins),
+  },
+  {
+    id: 'queue-sleep-is-cut-short',
+    invariant: 'Q16',
+    description: "each write of a job moves its waits' deadlines ahead",
+    source: SPEC,
+    injection: rewriteValues(KEYS.payloads, /(?<="dueMs":)\d+/g, (dueMs) => String(Number(dueMs) - 200)),
+  },
+  {
+    id: 'queue-dead-letter-drops-messages',
+    invariant: 'Q17',
+    description: 'a dead letter lacks the messages that its job has accepted, so `receive` times out after `retry`',
+    source: SPEC,
+    injection: rewriteValues(KEYS.failed, /"inbox":\[.*?\],/g, () => ''),
+  },
+  {
+    id: 'queue-children-join-in-reverse',
+    invariant: 'Q18',
+    description: 'the first two children of a `fanOut` store their results in the place of each other',
+    source: SPEC,
+    injection: rewriteWrites(({ type, key, value }) =>
+      type === 'put' && key.startsWith(KEYS.joins)
+        ? [
+            put(
+              key.replace(/(?<=\/)[01]$/, (index) => String(1 - Number(index))),
+              value,
+            ),
+          ]
+        : undefined,
+    ),
+  },
+  {
+    id: 'queue-result-is-not-stored',
+    invariant: 'Q19',
+    description: 'a job completes without its result, so `result` rejects although the job has run',
+    source: SPEC,
+    injection: rewriteWrites(({ type, key }) => (type === 'put' && key.startsWith(KEYS.results) ? [] : undefined)),
+  },
 ];
 
 // ── rewriting transactions ──────────────────────────────────────────────────────────────────────────────────────
@@ -245,6 +295,12 @@ function rewriteTransactions({
 
 function rewriteWrites(rewriteWrite: NonNullable<Rewrite['rewriteWrite']>): BugInjection {
   return rewriteTransactions({ rewriteWrite });
+}
+
+function rewriteValues(prefix: string, pattern: RegExp, replace: (match: string) => string): BugInjection {
+  return rewriteWrites(({ type, key, value }) =>
+    type === 'put' && key.startsWith(prefix) ? [put(key, value.replaceAll(pattern, replace))] : undefined,
+  );
 }
 
 function rewriteReads(rewriteRead: NonNullable<Rewrite['rewriteRead']>): BugInjection {

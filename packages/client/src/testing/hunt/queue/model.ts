@@ -107,6 +107,9 @@ export class ModelJob {
   /** Whether the job's handler uses steps, and whether the function of one has started. */
   usesSteps = false;
   hasBegunSteps = false;
+  /** Bounds on the attempts that the job had used when it stored its last step. `attempts` does not count those. */
+  minAttemptsBeforeStep = 0;
+  maxAttemptsBeforeStep = 0;
   /** Whether a transaction with `job.done` has committed. */
   isCommitted = false;
   /**
@@ -144,6 +147,11 @@ export class ModelJob {
   /** Once a job's id is freed, another `add` with that id, or the repetition of an unanswered one, stores it anew. */
   get mayBeAddedAgain(): boolean {
     return this.hasDuplicate || this.addResolvedAt === null;
+  }
+
+  /** The attempts that are certainly not counted. `retry` forgets them. */
+  get forgivenAttempts(): number {
+    return this.mayHaveResetAttempts ? 0 : this.minAttemptsBeforeStep;
   }
 
   get name(): string {

@@ -45,7 +45,7 @@ export class SafetyChecker {
     if (job.isBlockedByPause) this.#reportViolation('Q7', job, 'was claimed while the queue was paused');
     const previous = job.attempts.findLast(({ isZombie }) => !isZombie);
     if (previous !== undefined) this.#checkAgainstPrevious(previous, attempt);
-    if (handle.attempt > this.#simulation.settings.attempts)
+    if (handle.attempt - job.maxAttemptsBeforeStep > this.#simulation.settings.attempts)
       this.#reportViolation('Q3', job, 'starts more often than allowed');
     this.#checkCharges(job, handle.attempt - 1);
     this.#checkDue(job, previous);
@@ -71,7 +71,7 @@ export class SafetyChecker {
   /** Must be called when a job is first listed as failed. */
   checkDeadLetter(job: ModelJob): void {
     if (job.attempts.some(({ isFinal }) => isFinal)) return;
-    this.#checkCharges(job, this.#simulation.settings.attempts);
+    this.#checkCharges(job, job.forgivenAttempts + this.#simulation.settings.attempts);
     if (job.attempts.length === 0 && this.#model.findLostRegistrations().length < 2) {
       this.#reportViolation('Q3', job, 'has failed without having run, although at most one worker was lost');
     }

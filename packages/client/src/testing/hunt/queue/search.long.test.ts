@@ -1,9 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { play } from '@polder/testing';
 import { describe, expect, test } from 'vitest';
-import { QUEUE_BUGS } from './bugs.ts';
+import { isWorkflowBug, QUEUE_BUGS } from './bugs.ts';
 import { queueScenario } from './run.ts';
 import type { Invariant } from './simulation.ts';
+import { workflowScenario } from './workflows/run.ts';
 
 /** Seeds that `npm test` runs. `npm run hunt:client -- --export queue` runs more. */
 const SEEDS = Array.from({ length: 60 }, (_, index) => index + 1);
@@ -19,6 +20,13 @@ test.each(SEEDS)('the queue upholds its invariants under random faults: seed %i'
   expect(
     (await play(scenario, seed)).violation,
     `npm run hunt:client -- --export queue --seeds 1 --from ${seed}`,
+  ).toBeNull();
+});
+
+test.each(SEEDS)('workflows uphold their invariants under random faults: seed %i', async (seed) => {
+  expect(
+    (await play(workflowScenario(), seed)).violation,
+    `npm run hunt:client -- --export workflows --seeds 1 --from ${seed}`,
   ).toBeNull();
 });
 
@@ -41,12 +49,13 @@ describe('randomized simulation catches each injected bug', { timeout: TIMEOUT_M
   function testBugsViolating(invariant: Invariant): void {
     const bugs = QUEUE_BUGS.filter((bug) => bug.invariant === invariant);
     if (bugs.length === 0) throw new Error(`No injected bug violates ${invariant}. Add one to bugs.ts.`);
-    test.each(bugs)('$id', async ({ id, injection }) => {
+    test.each(bugs)('$id', async (bug) => {
+      const { id, injection } = bug;
       const firstSeed = Number(
         new RegExp(`^\\| \`${id}\` \\|.*\\| (\\d+) \\| ${invariant} \\|$`, 'm').exec(zooReadme)?.[1],
       );
       expect(firstSeed, "its seed in the zoo's README").toBeGreaterThan(0);
-      const buggyScenario = queueScenario(injection);
+      const buggyScenario = isWorkflowBug(bug) ? workflowScenario(injection) : queueScenario(injection);
       let seed = firstSeed;
       while (seed < firstSeed + MAX_SEEDS && (await play(buggyScenario, seed)).violation?.rule !== invariant) seed++;
       expect(seed, `POLDER_BUG=${id} npm run hunt:client -- --seeds 1000`).toBeLessThan(firstSeed + MAX_SEEDS);
@@ -67,4 +76,8 @@ describe('randomized simulation catches each injected bug', { timeout: TIMEOUT_M
   describe('keys are left behind (Q12)', () => testBugsViolating('Q12'));
   describe('a finished step runs again, or a failed one is passed over (Q14)', () => testBugsViolating('Q14'));
   describe('a job is dropped halfway through its steps (Q15)', () => testBugsViolating('Q15'));
+  describe('a wait ends early, or never (Q16)', () => testBugsViolating('Q16'));
+  describe('an accepted message is lost (Q17)', () => testBugsViolating('Q17'));
+  describe('a parent gets wrong results (Q18)', () => testBugsViolating('Q18'));
+  describe('a result is lost (Q19)', () => testBugsViolating('Q19'));
 });

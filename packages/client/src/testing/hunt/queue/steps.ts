@@ -42,6 +42,7 @@ export class StepRunner {
     const { job, handle, worker } = attempt;
     const simulation = this.#simulation;
     const step = `${job.serial}/${name}`;
+    let ownValue: number | undefined;
     const perform = async (): Promise<number> => {
       simulation.log(`${worker.process.name} runs step ${name} of ${job.name}`, job);
       job.hasBegunSteps = true;
@@ -49,7 +50,8 @@ export class StepRunner {
         this.#report(job, `runs its finished step ${name} again`);
       await worker.process.clock.sleep(simulation.random.between(0, 50));
       if (simulation.shouldUse('failures', 0.1)) throw new Error('The step fails at random.');
-      return ++this.#runCount;
+      job.maxAttemptsBeforeStep = Math.max(job.maxAttemptsBeforeStep, handle.attempt - 1);
+      return (ownValue = ++this.#runCount);
     };
     const value = await (name === TRANSACTION
       ? handle.transact(name, (t) => {
@@ -60,6 +62,7 @@ export class StepRunner {
           this.#checkIdempotencyKey(job, step, idempotencyKey);
           return perform();
         }));
+    if (value === ownValue) job.minAttemptsBeforeStep = Math.max(job.minAttemptsBeforeStep, handle.attempt - 1);
     const first = this.#results.get(step) ?? { value, atMs: simulation.nowMs };
     this.#results.set(step, first);
     if (first.value !== value) this.#report(job, `gets ${value} from its step ${name}, and ${first.value} before`);

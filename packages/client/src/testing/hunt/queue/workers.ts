@@ -307,8 +307,12 @@ export class WorkerPool {
       // After a blocked event loop, the timeout may win against a handler that has just postponed its job.
       const hasTimedOut = simulation.nowMs - attempt.startedMs >= (simulation.settings.timeoutMs ?? Infinity);
       if (outcome === 'again' && (attempt.nextDueWindow === null || (attempt.result === 'postponed' && hasTimedOut))) {
-        const [nowMs, backoffMs] = [worker.process.clock.wallMs(), 1_000 * 2 ** (attemptNumber - 1)];
-        attempt.nextDueWindow = { minMs: nowMs + 0.75 * backoffMs - 1, maxMs: nowMs + 1.25 * backoffMs };
+        const nowMs = worker.process.clock.wallMs();
+        const toBackoffMs = (uncounted: number): number => 1_000 * 2 ** (attemptNumber - uncounted - 1);
+        attempt.nextDueWindow = {
+          minMs: nowMs + 0.75 * toBackoffMs(job.maxAttemptsBeforeStep) - 1,
+          maxMs: nowMs + 1.25 * toBackoffMs(job.forgivenAttempts),
+        };
       }
       if (outcome === 'done' || outcome === 'failed') job.isPending = false;
       if (outcome !== 'done') simulation.log(`${worker.process.name} reports ${job.name} as ${outcome}`, job);
