@@ -13,8 +13,8 @@ import { expect, test } from 'vitest';
 const TABLES: readonly (readonly [page: string, head: string, source: string, declaration: string, prefix?: string])[] =
   [
     ['guides/store', 'option of `connect`', 'client/src/transport/remote/connect-options', 'ConnectOptions'],
-    ['guides/queues', 'option of `add`', 'client/src/store/types', 'AddOptions'],
-    ['guides/queues', 'option of `work`', 'client/src/store/types', 'WorkOptions'],
+    ['guides/queues', 'option of `add`', 'client/src/store/queue-types', 'AddOptions'],
+    ['guides/queues', 'option of `work`', 'client/src/store/queue-types', 'WorkOptions'],
     ['guides/sessions', 'option of `RegisterStore`', 'client/src/express-session/index', 'RegisterStoreOptions'],
     ['operations/queue-page', 'option of `queuePage`', 'client/src/queue-page/page', 'QueuePageOptions'],
     ['reference/embedding', 'option', 'server/src/host/options', 'EmbeddedOptions'],
