@@ -10,6 +10,13 @@ import { FENCE_KEY } from './target.ts';
 export interface KeyChange {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
+  /** Whether the write stores a job's id, which needs a lease. */
+  readonly putsJobId: boolean;
+}
+
+/** Without a `sourceEntry`, the key is deleted. */
+export function toKeyChange(key: Uint8Array, sourceEntry: Entry | undefined): KeyChange {
+  return { key, value: sourceEntry?.bytes ?? null, putsJobId: sourceEntry !== undefined && isJobId(sourceEntry) };
 }
 
 export class Comparison {
@@ -69,8 +76,8 @@ export class Comparison {
     // Ignore leased keys in the target too: they belong to programs that have already switched to the target.
     const targetEntry = isCopied(rawTarget) ? rawTarget : undefined;
     // Ids expire in a source that no program writes to. That is no difference, or a long comparison would never be the last.
-    if (sourceEntry === undefined && targetEntry !== undefined && isJobId(targetEntry.keyBytes))
-      return { key: targetEntry.keyBytes, value: null };
+    if (sourceEntry === undefined && targetEntry !== undefined && isJobId(targetEntry))
+      return toKeyChange(targetEntry.keyBytes, undefined);
     if (sourceEntry !== undefined) {
       this.keyCount++;
       this.#updateDigest('source', sourceEntry);
@@ -78,9 +85,9 @@ export class Comparison {
     if (targetEntry !== undefined) this.#updateDigest('target', targetEntry);
     const entry = sourceEntry ?? targetEntry;
     if (entry === undefined) return null;
-    if (sourceEntry && targetEntry && Buffer.compare(sourceEntry.bytes, targetEntry.bytes) === 0) return null;
+    if (sourceEntry && targetEntry && isSame(sourceEntry, targetEntry)) return null;
     this.differenceCount++;
-    return { key: entry.keyBytes, value: sourceEntry?.bytes ?? null };
+    return toKeyChange(entry.keyBytes, sourceEntry);
   }
 
   #updateDigest(side: 'source' | 'target', { keyBytes, bytes }: Entry): void {
@@ -90,6 +97,10 @@ export class Comparison {
     lengths.writeUInt32BE(bytes.length, 4);
     this.#digests[side].update(lengths).update(keyBytes).update(bytes);
   }
+}
+
+function isSame(source: Entry, target: Entry): boolean {
+  return Buffer.compare(source.bytes, target.bytes) === 0 && isJobId(source) === isJobId(target);
 }
 
 function isCopied(entry: Entry | undefined): boolean {

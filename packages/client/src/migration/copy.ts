@@ -10,7 +10,7 @@ import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions, checkStore, requireSignal, requireType } from '../support/options.ts';
 import { Comparison } from './comparison.ts';
-import { isJobId, QUEUES_PREFIX } from './job-ids.ts';
+import { QUEUES_PREFIX } from './job-ids.ts';
 import { PendingChanges } from './pending-changes.ts';
 import { type CallContext, retryTransient } from './retry.ts';
 import { FENCE_KEY, Target } from './target.ts';
@@ -127,7 +127,7 @@ class CopyJob {
     await this.#target.fenceEarlierWrites();
     const comparison = new Comparison(this.#context, this.#source, this.#target.store, QUEUES_PREFIX);
     for await (const change of comparison.changes(() => undefined))
-      if (isJobId(change.key)) await this.#writer.add(change);
+      if (change.putsJobId) await this.#writer.add(change);
     await this.#writer.flush();
   }
 
@@ -159,7 +159,7 @@ class CopyJob {
     try {
       for (let next = await changes.takeBatch(); next !== null; next = await changes.takeBatch()) {
         for (const areIds of [true, false]) {
-          for (const change of next.changes) if (isJobId(change.key) === areIds) await this.#writer.add(change);
+          for (const change of next.changes) if (change.putsJobId === areIds) await this.#writer.add(change);
           await this.#writer.flush();
         }
         await this.#raiseTargetRevision(next.revision);

@@ -50,8 +50,8 @@ test('skips deleting a key that is now leased in the target, but writes the rest
   const writer = new BatchWriter(await claimTarget());
   await target.put('leased', '', { lease: await target.lease({ ttl: '60s' }) });
   await target.put('obsolete', '');
-  for (const key of ['leased', 'obsolete']) await writer.add({ key: Buffer.from(key), value: null });
-  await writer.add({ key: Buffer.from('new'), value: Buffer.from('') });
+  for (const key of ['leased', 'obsolete']) await writer.add({ key: Buffer.from(key), value: null, putsJobId: false });
+  await writer.add({ key: Buffer.from('new'), value: Buffer.from(''), putsJobId: false });
   await writer.flush();
   expect((await target.range({ from: 'a', to: 'p' })).entries.map(({ key }) => key)).toEqual(['leased', 'new']);
 });

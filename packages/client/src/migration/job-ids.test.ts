@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { withRecipes } from '../connect/with-recipes.ts';
 import { partitioned, repartition } from '../partitions/index.ts';
 import { partitionOf } from '../partitions/rendezvous-hash.ts';
+import { NO_LEASE } from '../store/operations.ts';
 import type { Store } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
@@ -40,6 +41,18 @@ async function expectIdsMoved(store: Store, clock: VirtualClock): Promise<void> 
   expect((await store.range({ prefix: `queues/${NAME}/ids/` })).entries).toEqual([]);
 }
 
+async function moveQueues(source: Store, start: () => Store, clock: VirtualClock): Promise<Store> {
+  const stores = [source];
+  while (partitionOf(Buffer.from('queues/'), stores.length) === 0) stores.push(start());
+  await repartition(stores, {}, clock);
+  return partitioned(stores);
+}
+
+async function listPermanentKeys(store: Store): Promise<string[]> {
+  const { entries } = await store.range({ prefix: 'queues/' });
+  return entries.filter(({ lease }) => lease === NO_LEASE).map(({ key }) => key);
+}
+
 test('copied ids drop duplicates until they are freed or expire', async () => {
   const { clock, start, source } = startClusters();
   const target = start();
@@ -68,8 +81,57 @@ test('a repartition moves the ids with their queue', async () => {
   const { clock, start, source } = startClusters();
   await partitioned([source]);
   await addJobs(source);
-  const stores = [source];
-  while (partitionOf(Buffer.from('queues/'), stores.length) === 0) stores.push(start());
-  await repartition(stores, {}, clock);
-  await expectIdsMoved(await partitioned(stores), clock);
+  await expectIdsMoved(await moveQueues(source, start, clock), clock);
+});
+
+test.each(['copy', 'following copy', 'repartition'])('a %s takes no other key for an id', async (mode) => {
+  const { clock, start, source } = startClusters();
+  let target = start();
+  const cutover = new AbortController();
+  const following = mode === 'following copy' ? copy(source, target, { until: cutover.signal }, clock) : null;
+  if (mode === 'repartition') await partitioned([source]);
+  await clock.sleep(1_000);
+  const { id: sortKey } = await source.queue('sync').add(1, { key: 'ids' });
+  await source.queue('sync').add(2, { key: 'ids' });
+  await source.queue('sync').add(3, { id: 'ids' });
+  await source.put('queues/config/ids/next', sortKey);
+  await source.lock('queues/import/ids');
+  await source.put('queues/import/ids/binary', Uint8Array.of(0xff), { lease: await source.lease({ ttl: '1h' }) });
+  const permanentKeys = await listPermanentKeys(source);
+  await clock.sleep(1_000);
+  cutover.abort();
+  if (mode === 'repartition') target = await moveQueues(source, start, clock);
+  else await (following ?? copy(source, target, {}, clock));
+  expect(await listPermanentKeys(target)).toEqual(permanentKeys);
+  expect((await target.range({ prefix: 'queues/import/' })).entries).toEqual([]);
+});
+
+test('a following copy deletes a freed id at once, and no other leased key of the target', async () => {
+  const { clock, start, source } = startClusters();
+  const target = start();
+  const name = 'queues/import/ids/owner';
+  await source.queue(NAME).add(1, { id: 'cancelled' });
+  await source.put(name, 'old', { lease: await source.lease({ ttl: '1h' }) });
+  await target.put(name, 'new', { lease: await target.lease({ ttl: '1h' }) });
+  const cutover = new AbortController();
+  const copying = copy(source, target, { until: cutover.signal }, clock);
+  await clock.sleep(1_000);
+  await source.queue(NAME).cancel('cancelled');
+  await source.delete(name);
+  await clock.sleep(1_000);
+  expect((await target.range({ prefix: `queues/${NAME}/ids/` })).entries).toEqual([]);
+  cutover.abort();
+  await copying;
+  expect((await target.get(name)).entry?.text).toBe('new');
+});
+
+test('a repeated copy removes the lease of an id that has become permanent', async () => {
+  const { clock, start, source } = startClusters();
+  const target = start();
+  const name = `queues/${NAME}/ids/kept`;
+  await source.queue(NAME).add(1, { id: 'kept' });
+  await copy(source, target, {}, clock);
+  await source.put(name, (await source.get(name)).entry?.text ?? '');
+  await copy(source, target, { replace: true }, clock);
+  expect(await listPermanentKeys(target)).toContain(name);
 });

@@ -10,14 +10,25 @@ import type { CallContext } from './retry.ts';
 
 export const QUEUES_PREFIX = 'queues/';
 const JOB_ID_KEY = /^queues\/.+\/ids\/[^/]+$/s;
+const SORT_KEY = /^\d{15}[-_][\da-z]{13}$/i;
 const LEASE_REUSE_MS = 3_600_000;
 
-export function isJobId(key: Uint8Array): boolean {
-  return JOB_ID_KEY.test(Buffer.from(key).toString('latin1'));
+/** The name alone decides nothing: a payload, a backlog, a lock or a program's own key can have such a name too. */
+export function mayBeJobId(key: Uint8Array): boolean {
+  return JOB_ID_KEY.test(toLatin1(key));
 }
 
-export function isMovable({ keyBytes, lease }: Entry): boolean {
-  return lease === NO_LEASE || isJobId(keyBytes);
+/** A dedup key has a lease, and holds its job's sort key. */
+export function isJobId(entry: Entry): boolean {
+  return entry.lease !== NO_LEASE && mayBeJobId(entry.keyBytes) && SORT_KEY.test(toLatin1(entry.bytes));
+}
+
+export function isMovable(entry: Entry): boolean {
+  return entry.lease === NO_LEASE || isJobId(entry);
+}
+
+function toLatin1(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('latin1');
 }
 
 /** Builds the puts for one destination. A job's id gets a new lease there, and still expires by the time in its value. */
@@ -31,8 +42,8 @@ export class PutBuilder {
     this.#idLease = new SharedLease(context, ID_LIFETIME_MS, LEASE_REUSE_MS);
   }
 
-  async build(key: Uint8Array, value: Uint8Array): Promise<Step> {
-    const lease = isJobId(key) ? (await this.#idLease.get(this.#signal)).id : NO_LEASE;
+  async build(key: Uint8Array, value: Uint8Array, isId: boolean): Promise<Step> {
+    const lease = isId ? (await this.#idLease.get(this.#signal)).id : NO_LEASE;
     return { operation: true, type: 'put', key, value, lease };
   }
 }

@@ -1,6 +1,6 @@
 import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
 import type { Change } from '../store/types.ts';
-import type { KeyChange } from './comparison.ts';
+import { type KeyChange, toKeyChange } from './comparison.ts';
 import { isMovable } from './job-ids.ts';
 
 /** Maximum keys with buffered changes. Beyond that, backpressure pauses the watch. */
@@ -48,9 +48,9 @@ export class PendingChanges {
 
   #add(change: Change): void {
     const { keyBytes: key, revision } = change;
-    const value = change.type === 'put' && isMovable(change.entry) ? change.entry.bytes : null;
+    const entry = change.type === 'put' && isMovable(change.entry) ? change.entry : undefined;
     // latin1 maps each byte to one character, so distinct keys yield distinct strings.
-    this.#changes.set(Buffer.from(key).toString('latin1'), { key, value });
+    this.#changes.set(Buffer.from(key).toString('latin1'), toKeyChange(key, entry));
     this.#revision = change.isLast ? revision : revision - 1;
     this.#changeSignal.notify();
   }

@@ -1,8 +1,8 @@
-import { type Condition, key, NO_LEASE, type Operation, put } from '../store/operations.ts';
-import type { BasicStore, GetResult, TxnResult } from '../store/types.ts';
+import { type Condition, get, key, NO_LEASE, type Operation, put } from '../store/operations.ts';
+import type { BasicStore, Entry, GetResult, TxnResult } from '../store/types.ts';
 import { ClientError, misuseError } from '../support/error.ts';
 import { Cursor } from './cursor.ts';
-import { PutBuilder } from './job-ids.ts';
+import { isJobId, mayBeJobId, PutBuilder } from './job-ids.ts';
 import { type CallContext, retryTransient } from './retry.ts';
 import { checkRevisionGap, raiseRevision } from './revision.ts';
 
@@ -61,6 +61,14 @@ export class Target {
     const { succeeded } = await this.#txn([key(FENCE_KEY).is(this.#token), ...conditions], operations);
     if (!succeeded && conditions.length === 0) throw fencedError();
     return succeeded;
+  }
+
+  /** Reads those of the keys that are ids of jobs in the target. */
+  async readJobIds(keys: readonly Uint8Array[]): Promise<Entry[]> {
+    const reads = keys.filter(mayBeJobId).map((each) => get(each));
+    if (reads.length === 0) return [];
+    const { read } = await this.#txn([], reads);
+    return read.flatMap(({ entries }) => entries).filter(isJobId);
   }
 
   async checkRevisionGap(sourceRevision: number): Promise<void> {

@@ -1,6 +1,5 @@
 import { type Comparison as Condition, NO_LEASE, type Step } from '../store/operations.ts';
 import type { KeyChange } from './comparison.ts';
-import { isJobId } from './job-ids.ts';
 import type { Target } from './target.ts';
 
 /** Polder and etcd accept 128 conditions, 128 operations and 1.5 MiB per transaction. A large value is sent alone. */
@@ -58,15 +57,15 @@ export class BatchWriter {
 
   /** Apart from ids, a key is deleted only if it has no lease, because leased keys belong to programs that already use the target. */
   async #commit(batch: readonly KeyChange[]): Promise<boolean> {
-    const conditions = batch.flatMap(({ key, value }): Condition[] => {
-      const span = { from: key, to: null };
-      return value === null && !isJobId(key)
-        ? [{ condition: true, span, result: 'equal', target: 'lease', value: NO_LEASE }]
-        : [];
+    const deletedKeys = batch.filter(({ value }) => value === null).map(({ key }) => key);
+    const ids = await this.#target.readJobIds(deletedKeys);
+    const conditions = deletedKeys.map((key): Condition => {
+      const lease = ids.find(({ keyBytes }) => Buffer.compare(keyBytes, key) === 0)?.lease ?? NO_LEASE;
+      return { condition: true, span: { from: key, to: null }, result: 'equal', target: 'lease', value: lease };
     });
-    const steps = batch.map(async ({ key, value }): Promise<Step> => {
+    const steps = batch.map(async ({ key, value, putsJobId }): Promise<Step> => {
       if (value === null) return { operation: true, type: 'delete', span: { from: key, to: null } };
-      return this.#target.puts.build(key, value);
+      return this.#target.puts.build(key, value, putsJobId);
     });
     return this.#target.write(conditions, await Promise.all(steps));
   }

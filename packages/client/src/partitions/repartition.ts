@@ -103,7 +103,7 @@ async function moveMisplacedKeys(
   for (; await cursor.loadPage(); cursor.advance()) {
     const entry = cursor.entry as Entry;
     const targetIndex = partitionOf(entry.keyBytes, clusters.length);
-    const isSelected = onlyIds ? isJobId(entry.keyBytes) : isMovable(entry) && entry.key !== PARTITION_KEY;
+    const isSelected = onlyIds ? isJobId(entry) : isMovable(entry) && entry.key !== PARTITION_KEY;
     if (isSelected && clusters[targetIndex] !== source) await batches[targetIndex]?.add(entry);
   }
   for (const batch of batches) await batch.flush();
@@ -139,7 +139,9 @@ class Batch {
     if (entries.length === 0) return;
     this.#entries = [];
     this.#bytes = 0;
-    const puts = await Promise.all(entries.map(({ keyBytes, bytes }) => this.#puts.build(keyBytes, bytes)));
+    const puts = await Promise.all(
+      entries.map((entry) => this.#puts.build(entry.keyBytes, entry.bytes, isJobId(entry))),
+    );
     const { succeeded } = await retryTransient(this.#context, () =>
       this.#destination.store.txn([this.#destination.fence], puts),
     );
