@@ -29,9 +29,9 @@ export class Comparison {
   readonly #target: Cursor;
   readonly #digests = { source: createHash('sha256'), target: createHash('sha256') };
 
-  constructor(context: CallContext, source: BasicStore, target: BasicStore, prefix = '') {
-    this.#source = new Cursor(context, source, prefix);
-    this.#target = new Cursor(context, target, prefix);
+  constructor(context: CallContext, source: BasicStore, target: BasicStore) {
+    this.#source = new Cursor(context, source);
+    this.#target = new Cursor(context, target);
   }
 
   /** The revision of the source at the last read. */

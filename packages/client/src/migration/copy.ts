@@ -10,7 +10,6 @@ import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions, checkStore, requireSignal, requireType } from '../support/options.ts';
 import { Comparison } from './comparison.ts';
-import { QUEUES_PREFIX } from './job-ids.ts';
 import { PendingChanges } from './pending-changes.ts';
 import { type CallContext, retryTransient } from './retry.ts';
 import { FENCE_KEY, Target } from './target.ts';
@@ -125,9 +124,9 @@ class CopyJob {
 
   async #copyJobIds(): Promise<void> {
     await this.#target.fenceEarlierWrites();
-    const comparison = new Comparison(this.#context, this.#source, this.#target.store, QUEUES_PREFIX);
-    for await (const change of comparison.changes(() => undefined))
-      if (change.putsJobId) await this.#writer.add(change);
+    const comparison = new Comparison(this.#context, this.#source, this.#target.store);
+    const report = (): void => this.#report('copying', comparison.keyCount, comparison.revision);
+    for await (const change of comparison.changes(report)) if (change.putsJobId) await this.#writer.add(change);
     await this.#writer.flush();
   }
 

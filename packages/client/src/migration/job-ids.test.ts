@@ -61,6 +61,17 @@ test('copied ids drop duplicates until they are freed or expire', async () => {
   await expectIdsMoved(target, clock);
 });
 
+test.each(['shop/', 'shop:'])('a copy moves the ids of a program with the prefix %s', async (prefix) => {
+  const { clock } = startClusters();
+  const source = new VirtualServer(clock);
+  const target = new VirtualServer(clock);
+  const open = (server: VirtualServer, options = {}): Store =>
+    withRecipes(embeddedStore(server.connect(), { clock, ...options }), clock);
+  await addJobs(open(source, { prefix }));
+  await copy(open(source), open(target), {}, clock);
+  await expectIdsMoved(open(target, { prefix }), clock);
+});
+
 test('a copy follows the ids that are added and freed while it runs', async () => {
   const { clock, start, source } = startClusters();
   const target = start();

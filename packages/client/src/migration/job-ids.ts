@@ -8,8 +8,8 @@ import { NO_LEASE, type Step } from '../store/operations.ts';
 import type { BasicStore, Entry } from '../store/types.ts';
 import type { CallContext } from './retry.ts';
 
-export const QUEUES_PREFIX = 'queues/';
-const JOB_ID_KEY = /^queues\/.+\/ids\/[^/]+$/s;
+/** Not anchored at the start, because a program may connect with any `prefix`. */
+const JOB_ID_KEY = /queues\/.+\/ids\/[^/]+$/s;
 const SORT_KEY = /^\d{15}[-_][\da-z]{13}$/i;
 const LEASE_REUSE_MS = 3_600_000;
 

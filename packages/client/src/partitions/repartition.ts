@@ -1,5 +1,5 @@
 import { Cursor } from '../migration/cursor.ts';
-import { isJobId, isMovable, PutBuilder, QUEUES_PREFIX } from '../migration/job-ids.ts';
+import { isJobId, isMovable, PutBuilder } from '../migration/job-ids.ts';
 import { type CallContext, retryTransient } from '../migration/retry.ts';
 import { raiseRevision } from '../migration/revision.ts';
 import { type Comparison, type Condition, type KeySpan, key, type Step } from '../store/operations.ts';
@@ -11,6 +11,7 @@ import { checkOptions } from '../support/options.ts';
 import { beginRepartition, endRepartition, PARTITION_KEY, readPlacement } from './placement.ts';
 import { partitionOf } from './rendezvous-hash.ts';
 
+const QUEUES_PREFIX = 'queues/';
 const MAX_BATCH_KEYS = 100;
 const MAX_BATCH_BYTES = 1_000_000;
 
