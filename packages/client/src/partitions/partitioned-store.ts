@@ -32,7 +32,7 @@ import { PartitionedLease } from './lease.ts';
 import { mergeStreams } from './merge-streams.ts';
 import { PARTITION_KEY, type Placement } from './placement.ts';
 import { partitionOf, partitionOfSpan } from './rendezvous-hash.ts';
-import { CheckedTransaction, getKeySpans, RoutingProbe } from './transaction.ts';
+import { getKeySpans, transactOnOwner } from './transaction.ts';
 
 type StoreParameters<Name extends 'get' | 'put' | 'delete' | 'watch' | 'follow' | 'transact'> = Parameters<Store[Name]>;
 
@@ -113,19 +113,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   }
 
   async transact<T>(work: (t: Transaction) => Promise<T>, options?: StoreParameters<'transact'>[1]): Promise<T> {
-    // Run `work` against a probe first. The first key that it accesses determines the cluster.
-    const probe = new RoutingProbe();
-    // The async wrapper turns a synchronous throw into a rejection.
-    const runProbe = async (): Promise<T> => work(probe);
-    const [outcome] = await Promise.allSettled([runProbe()]);
-    if (probe.span === null) {
-      if (outcome.status === 'rejected') throw outcome.reason;
-      return outcome.value;
-    }
-    const store = this.#requireSingleStore([probe.span]);
-    const firstSpan = probe.span;
-    const checkSameCluster = (span: KeySpan): void => void this.#requireSingleStore([firstSpan, span]);
-    return store.transact((t) => work(new CheckedTransaction(t, checkSameCluster)), options);
+    return transactOnOwner(this.#stores, (spans) => this.#requireSingleStore(spans), work, options);
   }
 
   watch(keyOrSpan: Bytes | Span, options: StoreParameters<'watch'>[1] = {}): AsyncIterable<Change> {
@@ -144,7 +132,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     if (store !== null) return store.follow(span, options);
     const controller = new LinkedController(options.signal);
     return mergeStates(
-      this.#stores.map((each) => each.follow(span, { signal: controller.signal })),
+      this.#stores.map((each) => each.follow(span, { ...options, signal: controller.signal })),
       controller,
     );
   }

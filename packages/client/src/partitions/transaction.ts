@@ -8,75 +8,84 @@ import {
   type Step,
   spanOf,
 } from '../store/operations.ts';
-import type { Bytes, Entry, Span, Transaction } from '../store/types.ts';
+import { TRACK_CALL, trackCall } from '../store/transact.ts';
+import type { Bytes, Entry, Store, Transaction } from '../store/types.ts';
+import { checkFunction } from '../support/options.ts';
+
+type Attempts = ReadonlyMap<Store, Transaction>;
 
 /**
- * Finds a transaction's cluster by running the transaction callback up to its first operation. The callback must be
- * safe to rerun anyway, because it is retried on conflict.
+ * Runs a transaction on the cluster that owns its first key. That key is unknown until `work` runs, so the first
+ * attempt begins on every cluster. An attempt that gets no operation sends no request.
  */
-export class RoutingProbe implements Transaction {
-  /** The keys of the first operation, or null if there was none yet. */
-  span: KeySpan | null = null;
-
-  async get(key: Bytes): Promise<Entry | null> {
-    return this.#recordSpanAndThrow({ from: keyBytes(key), to: null });
-  }
-
-  async range(span: Span): Promise<readonly Entry[]> {
-    return this.#recordSpanAndThrow(spanOf(span));
-  }
-
-  put(key: Bytes): void {
-    this.#recordSpanAndThrow({ from: keyBytes(key), to: null });
-  }
-
-  delete(key: Bytes): void {
-    this.#recordSpanAndThrow({ from: keyBytes(key), to: null });
-  }
-
-  include(...parts: readonly (Condition | Operation)[]): void {
-    for (const span of getKeySpans(parts)) this.#recordSpanAndThrow(span);
-  }
-
-  #recordSpanAndThrow(span: KeySpan): never {
-    this.span ??= span;
-    throw new Error('Transaction aborted for routing. It is retried on the cluster that owns this key.');
-  }
+export async function transactOnOwner<T>(
+  stores: readonly Store[],
+  requireSingleStore: (spans: readonly KeySpan[]) => Store,
+  work: (t: Transaction) => Promise<T>,
+  options: Parameters<Store['transact']>[1],
+): Promise<T> {
+  checkFunction(work, 'The first argument of transact');
+  let firstSpan: KeySpan | undefined;
+  let owner = stores[0] as Store;
+  const route = (spans: readonly KeySpan[]): Store => {
+    owner = requireSingleStore(firstSpan === undefined ? spans : [firstSpan, ...spans]);
+    firstSpan ??= spans[0];
+    return owner;
+  };
+  const runWork = async (attempts: Attempts): Promise<T> => work(new RoutedTransaction(attempts, route));
+  const firstAttempts = new Map<Store, Transaction>();
+  const firstResult = Promise.withResolvers<T>();
+  const runAttempt = (store: Store, attempt: Transaction): Promise<T> => {
+    if (firstAttempts.has(store)) return runWork(new Map([[store, attempt]]));
+    firstAttempts.set(store, attempt);
+    if (firstAttempts.size === stores.length) firstResult.resolve(runWork(firstAttempts));
+    return firstResult.promise;
+  };
+  const results = stores.map((store) => store.transact((attempt) => runAttempt(store, attempt), options));
+  await Promise.allSettled(results);
+  return results[stores.indexOf(owner)] as Promise<T>;
 }
 
-/** Wraps a transaction, and calls `check` with the keys of each operation. */
-export class CheckedTransaction implements Transaction {
-  readonly #transaction: Transaction;
-  readonly #check: (span: KeySpan) => void;
+/** Passes each call, with all its arguments, to the attempt on the cluster that `route` returns for its keys. */
+class RoutedTransaction implements Transaction {
+  readonly #attempts: Attempts;
+  readonly #route: (spans: readonly KeySpan[]) => Store;
 
-  constructor(transaction: Transaction, check: (span: KeySpan) => void) {
-    this.#transaction = transaction;
-    this.#check = check;
+  constructor(attempts: Attempts, route: (spans: readonly KeySpan[]) => Store) {
+    this.#attempts = attempts;
+    this.#route = route;
   }
 
-  async get(key: Bytes): Promise<Entry | null> {
-    this.#check({ from: keyBytes(key), to: null });
-    return this.#transaction.get(key);
+  async get(...input: Parameters<Transaction['get']>): Promise<Entry | null> {
+    return this.#findAttemptOfKey(input[0]).get(...input);
   }
 
-  async range(span: Span): Promise<readonly Entry[]> {
-    this.#check(spanOf(span));
-    return this.#transaction.range(span);
+  async range(...input: Parameters<Transaction['range']>): Promise<readonly Entry[]> {
+    return this.#findAttempt([spanOf(input[0])]).range(...input);
   }
 
-  put(key: Bytes, value: Bytes): void {
-    this.#check({ from: keyBytes(key), to: null });
-    this.#transaction.put(key, value);
+  put(...input: Parameters<Transaction['put']>): void {
+    this.#findAttemptOfKey(input[0]).put(...input);
   }
 
-  delete(key: Bytes): void {
-    this.#check({ from: keyBytes(key), to: null });
-    this.#transaction.delete(key);
+  delete(...input: Parameters<Transaction['delete']>): void {
+    this.#findAttemptOfKey(input[0]).delete(...input);
   }
 
   include(...parts: readonly (Condition | Operation)[]): void {
-    for (const span of getKeySpans(parts)) this.#check(span);
-    this.#transaction.include(...parts);
+    this.#findAttempt(getKeySpans(parts)).include(...parts);
+  }
+
+  [TRACK_CALL]<T>(call: Promise<T>): Promise<T> {
+    return [...this.#attempts.values()].reduce((tracked, attempt) => trackCall(attempt, tracked), call);
+  }
+
+  #findAttemptOfKey(key: Bytes): Transaction {
+    return this.#findAttempt([{ from: keyBytes(key), to: null }]);
+  }
+
+  #findAttempt(spans: readonly KeySpan[]): Transaction {
+    return this.#attempts.get(this.#route(spans)) as Transaction;
   }
 }
 
