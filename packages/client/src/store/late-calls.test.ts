@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { withRecipes } from '../connect/with-recipes.ts';
 import { startVirtualStore } from '../testing/virtual-store.ts';
 import type { Store, Transaction } from './types.ts';
@@ -66,4 +66,17 @@ test('a transaction whose late work waits for no request writes nothing', async 
   });
   await expect(result).rejects.toMatchObject({ code: 'Misused' });
   expect((await store.get('a')).entry).toBeNull();
+});
+
+test('a transaction with a read that was not needed commits under fake timers', async () => {
+  const { store: virtualStore, clock } = startVirtualStore();
+  const get: Store['get'] = (...input) => clock.sleep(1).then(() => virtualStore.get(...input));
+  const store = withRecipes({ ...virtualStore, get });
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  await store.transact(async (t) => {
+    void t.get('b');
+    t.put('a', '1');
+  });
+  expect((await store.get('a')).entry?.text).toBe('1');
 });

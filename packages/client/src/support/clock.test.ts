@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { afterEach, expect, test, vi } from 'vitest';
 import { systemClock } from './clock.ts';
 
@@ -19,4 +20,18 @@ test('sleeps beyond the maximum timer delay, and wakes up when aborted', async (
   await vi.advanceTimersByTimeAsync(1);
   expect(wakeUps).toEqual(['aborted', 'after 60 days']);
   expect(vi.getTimerCount()).toBe(0);
+});
+
+test('drains all promise callbacks under fake timers that were installed before the import', () => {
+  // Jest gives each test file a copy of `process`, and fakes the `nextTick` of that copy.
+  const script = `
+    globalThis.process = Object.create(process, { nextTick: { value() {} } });
+    globalThis.setTimeout = globalThis.setImmediate = globalThis.queueMicrotask = () => {};
+    const { systemClock } = await import(${JSON.stringify(new URL('clock.ts', import.meta.url))});
+    let count = 0;
+    const drained = systemClock.drainMicrotasks();
+    void (async () => { while (count < 1000) await count++; })();
+    await drained;
+    console.log(String(count));`;
+  expect(execFileSync(process.execPath, ['--input-type=module', '-e', script], { encoding: 'utf8' })).toBe('1000\n');
 });

@@ -20,10 +20,17 @@ export interface Clock {
   random(): number;
 }
 
+/**
+ * Calls back after all promise callbacks. `callbackify` does so with Node's own `process.nextTick`, whereas the global
+ * one belongs to Jest's fake timers, possibly since before this module was loaded.
+ */
+const afterMicrotasks: (callback: () => void) => unknown =
+  globalThis.process?.getBuiltinModule?.('util').callbackify(async () => undefined) ?? setTimeout;
+
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
-  drainMicrotasks: () => new Promise((resolve) => void (globalThis.process?.nextTick ?? setTimeout)(resolve)),
+  drainMicrotasks: () => new Promise((resolve) => void afterMicrotasks(() => resolve())),
   random: () => {
     const [high = 0, low = 0] = crypto.getRandomValues(new Uint32Array(2));
     return ((high >>> 5) * 2 ** 26 + (low >>> 6)) / 2 ** 53;
