@@ -3,6 +3,8 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { expect, onTestFinished, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';
+import type { Store } from '../../store/store.ts';
+import { QuotaCompactor } from './quota-compactor.ts';
 
 const VALUE = 'x'.repeat(10_000);
 const PATIENT = { timeoutMs: 60_000 };
@@ -37,6 +39,49 @@ test('a nearly full store keeps its little history, until deletions make more', 
   expect(await readOldest()).toBe('kept');
   for (let index = 0; index < 30; index++) await member.delete(`keys/${index}`);
   await expect.poll(readOldest).toMatch(/compacted/);
+});
+
+/** Grows a store with a quota of 1,000 bytes, while the clock stands still, so that no pause ends by time. */
+async function growUntilCompaction(currentBytes: number, startBytes: number, registerBytes = 0) {
+  const status = { role: 'leader', quotaBytes: 1_000, sizeBytes: startBytes, revision: 1, compactRevision: 0 };
+  let scanCount = 0;
+  const current = {
+    scan: (_from: unknown, _to: unknown, visit: (key: Uint8Array, version: object) => void) => {
+      scanCount++;
+      visit(new Uint8Array(currentBytes), {});
+    },
+    close: () => undefined,
+  };
+  const store = {
+    status: () => ({ ...status, noSpace: status.sizeBytes + registerBytes >= 1_000 }),
+    versions: () => ({ current, past: current }),
+  } as unknown as Store;
+  const compact = async (): Promise<void> => void (status.compactRevision = Infinity);
+  const compactor = new QuotaCompactor({
+    store,
+    clock: { nowMs: () => 0 },
+    compact,
+    signal: new AbortController().signal,
+  });
+  for (; status.sizeBytes < 1_040; status.sizeBytes++, status.revision++) {
+    await compactor.check();
+    if (status.compactRevision > 0) return { compactedAtBytes: status.sizeBytes, scanCount };
+  }
+  return { compactedAtBytes: Infinity, scanCount };
+}
+
+test.each([860, 870, 890])('%i of 1,000 current bytes are compacted before the store is full', async (currentBytes) => {
+  expect((await growUntilCompaction(currentBytes, 955)).compactedAtBytes).toBeLessThan(1_000);
+});
+
+test('history is compacted at once if registers fill the rest of the quota', async () => {
+  expect((await growUntilCompaction(760, 855, 130)).compactedAtBytes).toBe(870);
+});
+
+test('a store without enough history is scanned only a few times while it fills', async () => {
+  const { compactedAtBytes, scanCount } = await growUntilCompaction(990, 990);
+  expect(compactedAtBytes).toBe(Infinity);
+  expect(scanCount).toBeLessThan(8);
 });
 
 test('a watch that has missed nothing survives a compaction and a restart', async () => {

@@ -22,8 +22,13 @@ export interface QuotaCompactorOptions {
 export class QuotaCompactor {
   readonly #options: QuotaCompactorOptions;
   #isBusy = false;
-  /** The store at the last scan that found too little history. */
-  #lastScan: { readonly revision: number; readonly sizeBytes: number; readonly pauseEndsAtMs: number } | null = null;
+  /** The last scan that found too little history. The pause after it ends at a time or at a size of the store. */
+  #lastScan: {
+    readonly revision: number;
+    readonly noSpace: boolean;
+    readonly pauseEndsAtBytes: number;
+    readonly pauseEndsAtMs: number;
+  } | null = null;
 
   constructor(options: QuotaCompactorOptions) {
     this.#options = options;
@@ -45,18 +50,23 @@ export class QuotaCompactor {
 
   async #isDue(): Promise<boolean> {
     const { store, clock, signal } = this.#options;
-    const { role, sizeBytes, quotaBytes, revision, compactRevision } = store.status();
+    const { role, sizeBytes, quotaBytes, revision, compactRevision, noSpace } = store.status();
     if (role !== 'leader' || sizeBytes <= FULL_SHARE * quotaBytes || revision <= compactRevision) return false;
     const minHistoryBytes = HISTORY_SHARE * quotaBytes;
     const last = this.#lastScan;
     const startMs = clock.nowMs();
     // Deletions turn keys into history without growing the store, so even a store that does not grow is scanned again.
-    const isPausing = last !== null && startMs < last.pauseEndsAtMs && sizeBytes < last.sizeBytes + minHistoryBytes / 2;
-    if (isPausing || revision === last?.revision) return false;
+    const isPausing = last !== null && startMs < last.pauseEndsAtMs && sizeBytes < last.pauseEndsAtBytes;
+    // Registers share the quota, so writes may be refused before the store has reached that size.
+    const hasBecomeFull = noSpace && last?.noSpace === false;
+    if ((isPausing && !hasBecomeFull) || revision === last?.revision) return false;
     const maxCurrentBytes = sizeBytes - minHistoryBytes;
     if ((await measureCurrentKeys(store, maxCurrentBytes, signal)) < maxCurrentBytes) return true;
     const pauseMs = Math.max(MIN_PAUSE_MS, PAUSE_FACTOR * (clock.nowMs() - startMs));
-    this.#lastScan = { revision, sizeBytes, pauseEndsAtMs: clock.nowMs() + pauseMs };
+    // The next scan must come before the store is full. One that is full already grows only by its deletions.
+    const roomBytes = sizeBytes < quotaBytes ? quotaBytes - sizeBytes : Infinity;
+    const pauseEndsAtBytes = sizeBytes + Math.min(minHistoryBytes, roomBytes) / 2;
+    this.#lastScan = { revision, noSpace, pauseEndsAtBytes, pauseEndsAtMs: clock.nowMs() + pauseMs };
     return false;
   }
 }
