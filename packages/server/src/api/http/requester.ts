@@ -53,7 +53,10 @@ export function httpRequester(request: HttpRequest, certificateAuth: Certificate
   };
 }
 
-/** A connection to one of the machine's own addresses comes from that address. */
+/**
+ * A local connection usually comes from the address that it has dialled. Linux dials a secondary address from the
+ * primary one, which is refused: address translation can give the traffic of other machines that source too.
+ */
 function isLocal({ remoteAddress, localAddress }: Socket): boolean {
   return remoteAddress !== undefined && (remoteAddress === localAddress || isLoopback(remoteAddress));
 }
