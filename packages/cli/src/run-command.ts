@@ -60,6 +60,11 @@ function formatUsage(program: Command, args: readonly string[]): string {
   return `Usage: ${name} ${path.at(-1)?.usage()}. For the options, run: ${name} --help`;
 }
 
+/** Commander quotes all of `--option=VALUE`, and the value of a misspelled option may be a secret. */
+function hideUnknownOptionValue(message: string): string {
+  return message.replace(/^(error: unknown option '[^=]*)=.*'/s, "$1'");
+}
+
 function readVersion(): string {
   const file = readFileSync(new URL('../package.json', import.meta.url), 'utf8');
   return (JSON.parse(file) as { version: string }).version;
@@ -85,6 +90,7 @@ export async function createProgram(
     .configureOutput({
       writeOut: (text) => terminal.data(text.trimEnd()),
       writeErr: (text) => terminal.progress(text.trimEnd()),
+      outputError: (text, write) => write(hideUnknownOptionValue(text)),
     });
   const matchingGroups = groups.filter(({ commands }) => command !== undefined && commands.includes(command));
   for (const { heading, load } of matchingGroups.length > 0 ? matchingGroups : groups) {
