@@ -4,9 +4,8 @@ import type { Change, Entry } from '@polder/client';
 import { ClientError } from '@polder/client/etcd';
 import { createEtcdClient } from '../cluster/clients.ts';
 import { DEFAULT_TIMEOUT_MS, type LocatedCluster } from '../cluster/locate.ts';
-import { CommandError, ExitCode } from '../exit-code.ts';
+import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { asCommandError, callCluster } from '../kv/call-cluster.ts';
-import { polderCommand } from '../shell-command.ts';
 import type { Terminal } from '../terminal.ts';
 import { encodeRangeEnd, encodeRangeStart, keyValueJson, textOrBase64, writeLine } from './kv.ts';
 
@@ -76,7 +75,7 @@ async function readRevision(cluster: LocatedCluster, { key }: Range): Promise<nu
   } catch (error) {
     const { code } = ((error as CommandError).cause ?? {}) as Partial<ClientError>;
     if (code !== 'NoLeader' && code !== 'Timeout') throw error;
-    throw new CommandError(ExitCode.noCluster, `No reachable member has a leader. Check: ${polderCommand()} status`);
+    throw new CommandError(ExitCode.noCluster, messageOf(error), { cause: error });
   }
 }
 

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RoomChecker, syncDirectory, withTemporaryFile } from '@polder/server/internal';
 import { createMemberClient } from '../cluster/clients.ts';
 import { DEFAULT_TIMEOUT_MS, type LocatedCluster } from '../cluster/locate.ts';
-import { fetchStatus, isLeader } from '../cluster/member-http.ts';
+import { isLeader, type MemberStatus, requestStatus } from '../cluster/member-http.ts';
 import { withMemberNames } from '../cluster/member-names.ts';
 import { hasAnyResponse, probeMembers, UNTIL_LEADER } from '../cluster/probe.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
@@ -79,6 +79,12 @@ async function findLeader(cluster: LocatedCluster): Promise<Source> {
   let timeoutMs = cluster.timeoutMs ?? DEFAULT_TIMEOUT_MS;
   const deadlineMs = performance.now() + timeoutMs;
   let newest: { member: Source; applied: number } | undefined;
+  let refusal: string | undefined;
+  const fetchStatus = async (url: string, signal: AbortSignal): Promise<MemberStatus | null> => {
+    const { status, whyRefused } = await requestStatus(url, signal);
+    if (whyRefused !== undefined) refusal ??= `${url} refused: ${whyRefused}`;
+    return status;
+  };
   while (timeoutMs > 0) {
     const { responses } = await probeMembers({ ...cluster, timeoutMs }, fetchStatus, UNTIL_LEADER);
     const leader = cluster.members[responses.findIndex(isLeader)];
@@ -92,6 +98,7 @@ async function findLeader(cluster: LocatedCluster): Promise<Source> {
     timeoutMs = deadlineMs - performance.now();
   }
   if (newest !== undefined) return newest.member;
+  if (refusal !== undefined) throw new CommandError(ExitCode.noCluster, `No backup was made. ${refusal}`);
   throw new CommandError(ExitCode.noCluster, 'No member answers, so no backup was made. Run "polder status".');
 }
 
