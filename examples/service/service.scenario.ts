@@ -1,4 +1,4 @@
-/** Runs the unchanged box office on three machines, with crashes and partitions. */
+/** Runs the unchanged box office on three machines, with crashes, partitions and an outage of its provider. */
 import { aimAt, check, crash, directWorkload, partition, program, scenario, seconds } from '@polder/testing';
 import { type Audit, findOpenWork, findViolation } from './audit.ts';
 
@@ -9,11 +9,14 @@ const env = {
   PAYMENTS: 'http://payments:8080',
 };
 
+/** 25 s outlast a queue's default attempts. The outage begins late, so that earlier charges meet the other faults. */
+const outage = { OUTAGE_START_MS: '15000', OUTAGE_END_MS: '40000' };
+
 const replicas = await program<Audit>(new URL('service.ts', import.meta.url), {
   members: 3,
   env: () => env,
   hosts: {
-    payments: { file: new URL('payments.ts', import.meta.url), env, reliable: true },
+    payments: { file: new URL('payments.ts', import.meta.url), env: { ...env, ...outage }, reliable: true },
     auditor: { file: new URL('auditor.ts', import.meta.url), reliable: true, quiet: true },
   },
   operation: async ({ f, key }, { fetch }) => {

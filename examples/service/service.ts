@@ -121,7 +121,8 @@ console.log(`m${MEMBER} listens on http://${HOST}:${PORT}`);
 
 const { signal } = stop;
 const loops = [
-  purchases.work(purchase, { concurrency: 4, signal }),
+  // A purchase holds a seat, so it never gives up: a dead letter would keep that seat for ever.
+  purchases.work(purchase, { concurrency: 4, attempts: Number.MAX_SAFE_INTEGER, retry: () => '5s', signal }),
   store.schedule('report', writeReport, { every: '10s', missed: 'each', graceful: true, signal }),
 ];
 try {
