@@ -48,8 +48,20 @@ async function startBoxOffice() {
     );
     return audit();
   };
+  const restore = async (backup: string) => {
+    await Promise.all([0, 1, 2].map((index) => stop(index, 'SIGKILL')));
+    for (const name of ['m1', 'm2', 'm3']) {
+      const data = join(layout.directory, name);
+      rmSync(data, { recursive: true });
+      const flags = ['--data', data, '--name', name, '--cluster', 'box-office-2'];
+      execFileSync(process.execPath, [POLDER, 'snapshot', 'restore', backup, ...flags]);
+    }
+    vi.stubEnv('CLUSTER', 'box-office-2');
+    onTestFinished(() => void vi.unstubAllEnvs());
+    await Promise.all([0, 1, 2].map(restart));
+  };
   await Promise.all([0, 1, 2].map(waitUntilHealthy));
-  return { directory: layout.directory, call, stop, restart, auditWhenIdle };
+  return { call, stop, restart, restore, auditWhenIdle };
 }
 
 test(
@@ -77,7 +89,7 @@ test('the box office keeps its invariants through ten kills and a rolling restar
 });
 
 test('the box office closes, limits its rate, and comes back from its backup', { timeout: 300_000 }, async () => {
-  const { directory, call, stop, restart, auditWhenIdle } = await startBoxOffice();
+  const { call, restore, auditWhenIdle } = await startBoxOffice();
   const buy = () => call(0, 'POST', '/tickets/ann');
   await waitFor('a purchase', async () => (await buy()).status === 202);
   for (let count = 0; count < 600; count++) await buy();
@@ -87,16 +99,20 @@ test('the box office closes, limits its rate, and comes back from its backup', {
   expect((await call(2, 'GET', '/metrics')).text).toContain('polder_has_leader 1');
   await auditWhenIdle();
   const { text: backup = '' } = await call(0, 'POST', '/backup');
-  await Promise.all([0, 1, 2].map((index) => stop(index, 'SIGKILL')));
-  for (const name of ['m1', 'm2', 'm3']) {
-    const data = join(directory, name);
-    rmSync(data, { recursive: true });
-    const flags = ['--data', data, '--name', name, '--cluster', 'box-office-2'];
-    execFileSync(process.execPath, [POLDER, 'snapshot', 'restore', backup, ...flags]);
-  }
-  vi.stubEnv('CLUSTER', 'box-office-2');
-  onTestFinished(() => void vi.unstubAllEnvs());
-  await Promise.all([0, 1, 2].map(restart));
+  await restore(backup);
   expect((await auditWhenIdle()).books).toMatchObject({ 'books/tickets/ann': 'paid', 'books/taken': '1' });
   expect((await buy()).status).toBe(403);
+});
+
+test('a ticket that is bought again after a restore is charged once', { timeout: 300_000 }, async () => {
+  const { call, restore, auditWhenIdle } = await startBoxOffice();
+  const buy = () => waitFor('a purchase', async () => (await call(0, 'POST', '/tickets/ann')).status === 202);
+  await auditWhenIdle();
+  const { text: backup = '' } = await call(0, 'POST', '/backup');
+  await buy();
+  expect((await auditWhenIdle()).charges).toEqual(['ann']);
+  await restore(backup);
+  expect((await auditWhenIdle()).books).not.toHaveProperty(['books/tickets/ann']);
+  await buy();
+  expect(await auditWhenIdle()).toMatchObject({ books: { 'books/tickets/ann': 'paid' }, charges: ['ann'] });
 });

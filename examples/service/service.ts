@@ -49,10 +49,11 @@ async function purchase(job: Job<null>): Promise<void> {
     return taken < SEATS;
   });
   if (!hasSeat) return;
-  const isPaid = await job.step('charge', async ({ idempotencyKey, signal }) => {
+  const isPaid = await job.step('charge', async ({ signal }) => {
     const { status } = await fetch(`${PAYMENTS}/${job.id}`, {
       method: 'POST',
-      headers: { 'idempotency-key': idempotencyKey },
+      // The key is the ticket's id. The step's own key would change if the job were added again after a restore.
+      headers: { 'idempotency-key': job.id },
       signal: AbortSignal.any([signal, AbortSignal.timeout(5_000)]),
     });
     if (status !== 204 && status !== 402) throw new Error(`The payment provider answered with ${status}.`);
