@@ -10,6 +10,7 @@ export interface Layout {
   readonly paymentsPort: number;
   readonly ports: readonly number[];
   readonly peerPorts: readonly number[];
+  readonly reservationMs: number;
 }
 
 function start(file: string, env: Readonly<Record<string, string>>): ChildProcess {
@@ -21,13 +22,15 @@ export function startPayments({ paymentsPort }: Layout): ChildProcess {
   return start('payments.ts', { PORT: String(paymentsPort) });
 }
 
-export function startInstance({ directory, paymentsPort, ports, peerPorts }: Layout, index: number): ChildProcess {
+export function startInstance(layout: Layout, index: number): ChildProcess {
+  const { directory, paymentsPort, ports, peerPorts, reservationMs } = layout;
   return start('service.ts', {
     MEMBER: String(index + 1),
     PORT: String(ports[index]),
     DATA: join(directory, `m${index + 1}`),
     PEERS: peerPorts.map((port) => `127.0.0.1:${port}`).join(),
     PEER_SECRET,
+    RESERVATION_MS: String(reservationMs),
     PAYMENTS: `http://127.0.0.1:${paymentsPort}`,
   });
 }

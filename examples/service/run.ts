@@ -1,6 +1,7 @@
 /** `npm run example:service`: runs the box office as three processes until Ctrl-C, and restarts one that dies. */
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { runCustomers } from './customers.ts';
 import { type Layout, startInstance, startPayments } from './processes.ts';
 
 const layout: Layout = {
@@ -8,11 +9,18 @@ const layout: Layout = {
   paymentsPort: 8080,
   ports: [8081, 8082, 8083],
   peerPorts: [7081, 7082, 7083],
+  reservationMs: 30_000,
 };
 const stop = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stop.abort());
 
 const payments = startPayments(layout);
+runCustomers(`http://127.0.0.1:${layout.ports[0]}`, stop.signal).then(
+  (transcript) => console.log(transcript.join('\n')),
+  (error: unknown) => {
+    if (!stop.signal.aborted) throw error;
+  },
+);
 await Promise.all(
   layout.ports.map(async (_, index) => {
     while (!stop.signal.aborted) {

@@ -6,7 +6,7 @@ import { startMember } from '@polder/server';
 
 const SEATS = 100;
 const { MEMBER = '1', HOST = '127.0.0.1', PORT = '8080', DATA = 'data', PEERS = '', PAYMENTS = '' } = process.env;
-const { CLUSTER = 'box-office', PEER_SECRET: peerSecret } = process.env;
+const { CLUSTER = 'box-office', PEER_SECRET: peerSecret, RESERVATION_MS = '600000' } = process.env;
 const members = PEERS.split(',').map((address, index) => {
   const { hostname, port } = new URL(`tcp://${address}`);
   return { name: `m${index + 1}`, id: index + 1, peerHost: hostname, peerPort: Number(port) };
@@ -39,7 +39,26 @@ async function buy(id: string): Promise<[number, string]> {
   return [202, 'accepted'];
 }
 
-/** The saga: reserve a seat, charge the card, and give the seat back if the card is refused. */
+async function confirm(id: string): Promise<[number, string]> {
+  if (await purchases.send(id, 'confirmation', true)) return [202, 'confirmed'];
+  // A finished job takes no messages, so the ticket tells a repeated confirmation from a late one.
+  const { entry } = await store.get(`books/tickets/${id}`);
+  if (entry === null) return [404, 'unknown'];
+  return ['paid', 'refused'].includes(entry.text) ? [202, 'confirmed'] : [409, 'no reservation'];
+}
+
+async function charge(id: string, signal: AbortSignal): Promise<'paid' | 'refused'> {
+  const { status } = await fetch(`${PAYMENTS}/${id}`, {
+    method: 'POST',
+    // The key is the ticket's id. The step's own key would change if the job were added again after a restore.
+    headers: { 'idempotency-key': id },
+    signal: AbortSignal.any([signal, AbortSignal.timeout(5_000)]),
+  });
+  if (status !== 204 && status !== 402) throw new Error(`The payment provider answered with ${status}.`);
+  return status === 204 ? 'paid' : 'refused';
+}
+
+/** The saga: reserve a seat, wait for the confirmation, charge the card, and free the seat unless it is paid. */
 async function purchase(job: Job<null>): Promise<void> {
   const ticket = `books/tickets/${job.id}`;
   const hasSeat = await job.transact('reserve', async (t) => {
@@ -49,19 +68,11 @@ async function purchase(job: Job<null>): Promise<void> {
     return taken < SEATS;
   });
   if (!hasSeat) return;
-  const isPaid = await job.step('charge', async ({ signal }) => {
-    const { status } = await fetch(`${PAYMENTS}/${job.id}`, {
-      method: 'POST',
-      // The key is the ticket's id. The step's own key would change if the job were added again after a restore.
-      headers: { 'idempotency-key': job.id },
-      signal: AbortSignal.any([signal, AbortSignal.timeout(5_000)]),
-    });
-    if (status !== 204 && status !== 402) throw new Error(`The payment provider answered with ${status}.`);
-    return status === 204;
-  });
+  const isConfirmed = await job.receive<true>('confirmation', { timeout: Number(RESERVATION_MS) });
+  const outcome = isConfirmed ? await job.step('charge', ({ signal }) => charge(job.id, signal)) : 'expired';
   await job.transact('book', async (t) => {
-    if (!isPaid) t.put('books/taken', String(Number((await t.get('books/taken'))?.text) - 1));
-    t.put(ticket, isPaid ? 'paid' : 'refused');
+    if (outcome !== 'paid') t.put('books/taken', String(Number((await t.get('books/taken'))?.text) - 1));
+    t.put(ticket, outcome);
   });
 }
 
@@ -73,10 +84,12 @@ async function writeReport(run: ScheduledRun): Promise<void> {
 }
 
 async function route({ method, url = '' }: IncomingMessage): Promise<[status: number, body: string]> {
-  const id = /^\/tickets\/([\w-]{1,64})$/.exec(url)?.[1];
-  switch (`${method} ${id === undefined ? url : '/tickets/ID'}`) {
+  const [, id, action = ''] = /^\/tickets\/([\w-]{1,64})(\/confirm)?$/.exec(url) ?? [];
+  switch (`${method} ${id === undefined ? url : `/tickets/ID${action}`}`) {
     case 'POST /tickets/ID':
       return buy(id as string);
+    case 'POST /tickets/ID/confirm':
+      return confirm(id as string);
     case 'GET /tickets/ID': {
       const { entry } = await store.get(`books/tickets/${id}`);
       return entry === null ? [404, 'unknown'] : [200, entry.text];
