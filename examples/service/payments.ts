@@ -11,8 +11,10 @@ createServer(({ method, url = '', headers }, response) => {
   if (method === 'GET') return void response.end(JSON.stringify([...ticketsByKey.values()]));
   const uptimeMs = performance.now() - startedMs;
   const isDown = uptimeMs >= Number(OUTAGE_START_MS) && uptimeMs < Number(OUTAGE_END_MS);
-  if (isDown) return void response.writeHead(503).end();
+  // Half of the requests in an outage take effect, and only their response is lost.
+  if (isDown && Math.random() < 0.5) return void response.writeHead(503).end();
   const isRefused = url.endsWith('3');
   if (!isRefused) ticketsByKey.set(String(headers['idempotency-key']), url.slice(1));
-  response.writeHead(isRefused ? 402 : 204).end();
+  const status = isRefused ? 402 : 204;
+  response.writeHead(isDown ? 503 : status).end();
 }).listen(Number(PORT), HOST);
