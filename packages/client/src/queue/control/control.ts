@@ -18,7 +18,7 @@ import { buildDeadLetterReads } from '../layout/dead-letters.ts';
 import { type JobEntry, waitingSinceMs } from '../layout/entries.ts';
 import { formatHandle, parseJobReference } from '../layout/handles.ts';
 import { PRIORITIES, type QueueKeys, toPriorityIndex } from '../layout/keys.ts';
-import { hasBegunSteps, type JobRecord } from '../layout/payloads.ts';
+import { findAddedRevision, hasBegunSteps, type JobRecord } from '../layout/payloads.ts';
 import { type KeptResult, parseResults, resultPrefix } from '../layout/results.ts';
 import { isNeverDue, parseDueMs, type SortKeyGenerator } from '../layout/sort-keys.ts';
 import { packOperations } from '../layout/transactions.ts';
@@ -50,6 +50,11 @@ export type ListedJob<Name extends 'waiting' | 'running' | 'failed', T = unknown
 export interface InspectedJob<T = unknown, Result = unknown> extends JobDetails<T, Result> {
   /** A failed job's error, with its stack and its causes. */
   readonly details?: string | undefined;
+}
+
+interface DatedJob<T, Result> {
+  readonly addedRevision: number;
+  readonly job: InspectedJob<T, Result>;
 }
 
 export class QueueControl<T, Result = unknown>
@@ -88,7 +93,7 @@ export class QueueControl<T, Result = unknown>
     return job;
   }
 
-  /** Returns at most `limit` jobs with this id: the waiting ones, the running ones, and then those that have ended. */
+  /** Returns at most `limit` jobs with this id, newest first. */
   async inspect(id: string, limit: number): Promise<InspectedJob<T, Result>[]> {
     checkName(id, 'A job');
     // Each pass looks among the waiting and running jobs, and then among the ended jobs. If a failed job is retried
@@ -96,43 +101,43 @@ export class QueueControl<T, Result = unknown>
     for (let pass = 0; pass < 2; pass++) {
       const { waiting, running } = await this.#lookup.find(id, true);
       const nowMs = this.#scope.context.clock.wallMs();
-      const describe = await loadWorkflowDescriber(
-        this.#scope,
-        [...waiting, ...running].map(({ view }) => view),
-      );
-      const jobs = [
-        ...waiting.map(({ view }): InspectedJob<T, Result> => {
-          const state = parseDueMs(view.sortKey) > nowMs ? 'delayed' : 'waiting';
-          const deadline = isNeverDue(view.sortKey) && { dueMs: undefined };
-          return { ...this.#describeWaiting(view), ...describe(view), ...deadline, state };
-        }),
-        ...running.map(({ view }): InspectedJob<T, Result> => {
-          const { priority, error } = view;
-          return { ...this.#describeRunning(view), ...describe(view), priority, error, state: 'running' };
-        }),
-      ];
-      if (jobs.length < limit) jobs.push(...(await this.#inspectEnded(id)));
-      if (jobs.length > 0) return jobs.slice(0, limit);
+      const views = [...waiting, ...running].map(({ view }) => view);
+      const describe = await loadWorkflowDescriber(this.#scope, views);
+      const jobs = views.map((view, index): DatedJob<T, Result> => {
+        const { priority, error, sortKey, addedRevision = 0 } = view;
+        if (index >= waiting.length) {
+          const job = { ...this.#describeRunning(view), ...describe(view), priority, error };
+          return { addedRevision, job: { ...job, state: 'running' } };
+        }
+        const state = parseDueMs(sortKey) > nowMs ? 'delayed' : 'waiting';
+        const deadline = isNeverDue(sortKey) && { dueMs: undefined };
+        return { addedRevision, job: { ...this.#describeWaiting(view), ...describe(view), ...deadline, state } };
+      });
+      // Only a job with a workflow outlives its replacement for long.
+      if (jobs.length < limit || views.some(({ workflow }) => workflow !== undefined))
+        jobs.push(...(await this.#inspectEnded(id)));
+      jobs.sort((a, b) => b.addedRevision - a.addedRevision);
+      if (jobs.length > 0) return jobs.slice(0, limit).map(({ job }) => job);
     }
     return [];
   }
 
-  /** Returns the failed jobs and those whose result is kept, newest first. */
-  async #inspectEnded(id: string): Promise<InspectedJob<T, Result>[]> {
+  /** Returns the failed jobs, and those whose result is kept. */
+  async #inspectEnded(id: string): Promise<DatedJob<T, Result>[]> {
     const { context, keys } = this.#scope;
     const reads = [get({ prefix: resultPrefix(keys, id) }), ...buildDeadLetterReads(keys, id)];
     const [results = [], ...deadLetters] = (await context.store.txn([], reads)).read.map(({ entries }) => entries);
     const failed = this.#failedJobs.parseAll(deadLetters.flat());
     const describe = await loadWorkflowDescriber(this.#scope, failed);
-    const failedJobs = failed.map((job) => {
+    const failedJobs = failed.map((job): DatedJob<T, Result> => {
       const { attempts = 0, ...described } = this.#describeFailed(job);
       const inspected = { ...described, ...describe(job), priority: job.priority, attempt: attempts };
-      return { revision: job.createRevision, job: { ...inspected, state: 'failed' as const } };
+      return { addedRevision: findAddedRevision(job, job), job: { ...inspected, state: 'failed' } };
     });
     const completedJobs = parseResults(results, id, context.clock.wallMs()).map((kept) => {
-      return { revision: kept.addedRevision, job: this.#describeCompleted(kept) };
+      return { addedRevision: kept.addedRevision, job: this.#describeCompleted(kept) };
     });
-    return [...failedJobs, ...completedJobs].sort((a, b) => b.revision - a.revision).map(({ job }) => job);
+    return [...failedJobs, ...completedJobs];
   }
 
   async waiting(options: Parameters<Queue<T>['waiting']>[0] = {}): ReturnType<Queue<T>['waiting']> {

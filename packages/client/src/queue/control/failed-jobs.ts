@@ -152,7 +152,7 @@ export class FailedJobs {
   }
 
   #toNewJob(stored: Entry): QueuedJob {
-    const { id, key, atOnce, priority, traceparent, workflow, value = null } = this.#parse(stored);
+    const { id, key, atOnce, priority, traceparent, workflow, addedRevision, value = null } = this.#parse(stored);
     return {
       keys: this.#scope.keys,
       id,
@@ -161,6 +161,7 @@ export class FailedJobs {
       priority,
       traceparent,
       workflow,
+      addedRevision,
       sortKey: this.#scope.sortKeys.create(0),
       json: JSON.stringify(value),
     };

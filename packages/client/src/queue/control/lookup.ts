@@ -37,7 +37,7 @@ import { releaseSlot } from '../layout/groups.ts';
 import { formatHandle, type Handle, parseJobReference } from '../layout/handles.ts';
 import { LANES, prefixEnd } from '../layout/keys.ts';
 import { enqueue } from '../layout/new-jobs.ts';
-import { findLane, hasBegunSteps, type Payload, parsePayload } from '../layout/payloads.ts';
+import { findAddedRevision, findLane, hasBegunSteps, type Payload, parsePayload } from '../layout/payloads.ts';
 import { isDueNoLater } from '../layout/sort-keys.ts';
 import { chunk, compare, isUnchanged, packOperations, takeBatch, when } from '../layout/transactions.ts';
 import { migrateOldJobs, readMigrated } from '../migrations/old-jobs.ts';
@@ -60,7 +60,7 @@ const BULK_REMOVALS_PER_TXN = 64;
 /** A removal names the dedup key four times, and a character of its id takes up to nine bytes there. */
 const BYTES_PER_ID_CHARACTER = 36;
 
-export interface JobView extends Pick<Payload, 'key' | 'priority' | 'workflow'> {
+export interface JobView extends Pick<Payload, 'key' | 'priority' | 'workflow' | 'addedRevision'> {
   readonly id: string;
   readonly handle: string;
   readonly value: unknown;
@@ -201,19 +201,20 @@ export class JobLookup {
     const byKey = new Map((await this.#readMigrated(reads)).flat().map((stored) => [stored.key, stored]));
     return [...byKey.values()]
       .filter((stored) => stored.key.startsWith(payloads))
-      .toSorted((a, b) => b.createRevision - a.createRevision)
       .map((stored) => {
         const job = stored.key.slice(payloads.length);
+        const payload = parsePayload(job, stored);
         return {
           job,
           handle: formatPayloadHandle(job, stored),
-          payload: parsePayload(job, stored),
+          payload: { ...payload, addedRevision: findAddedRevision(payload, stored) },
           sortKey: byKey.get(`${newSortKeys}${job}`)?.text ?? parseOriginalSortKey(job),
           error: byKey.get(`${errors}${job}`)?.text,
           isPayloadUnchanged: isUnchanged(stored.key, stored),
         };
       })
-      .filter(({ payload }) => ids.includes(payload.id));
+      .filter(({ payload }) => ids.includes(payload.id))
+      .sort((a, b) => b.payload.addedRevision - a.payload.addedRevision);
   }
 
   /** Reads where the jobs wait, and who has claimed the others, at one revision. */

@@ -25,8 +25,12 @@ export function buildDeadLetterReads(keys: QueueKeys, id: string): Operation[] {
 }
 
 export function formatDeadLetter(job: JobRecord, failure: Failure): string {
-  const { key, atOnce, priority, traceparent, workflow, value = null } = job;
-  return formatRecord({ key, atOnce, priority, traceparent, workflow, ...failure }, JSON.stringify(value), false);
+  const { key, atOnce, priority, traceparent, workflow, addedRevision, value = null } = job;
+  return formatRecord(
+    { key, atOnce, priority, traceparent, workflow, addedRevision, ...failure },
+    JSON.stringify(value),
+    false,
+  );
 }
 
 export function parseDeadLetter(stored: Entry): FailedJob {

@@ -103,6 +103,7 @@ export function createJob(
     priority,
     traceparent,
     workflow,
+    addedRevision: job.addedRevision,
     turn: job.turn,
   };
   const text = formatRecord(metadata, json, shouldPad);

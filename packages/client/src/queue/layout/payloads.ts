@@ -34,6 +34,8 @@ export interface JobRecord extends StoredJobOptions {
   readonly traceparent?: string | undefined;
   /** Missing unless the job has a step, a wait, a message, a parent or `keepResult`. */
   readonly workflow?: Workflow | undefined;
+  /** The create revision of the job's first payload. It is stored once a job that may share its id is dead-lettered. */
+  readonly addedRevision?: number | undefined;
   readonly value: unknown;
 }
 
@@ -104,6 +106,14 @@ export function createWorkflow(origin: string): Workflow {
 
 export function hasBegunSteps(job: Pick<JobRecord, 'workflow'> | undefined): boolean {
   return job?.workflow?.hasBegun === true;
+}
+
+/** Orders the jobs with one id by their adds, whatever has failed or was retried since. */
+export function findAddedRevision(
+  { addedRevision }: JobRecord,
+  { createRevision }: Pick<Entry, 'createRevision'>,
+): number {
+  return addedRevision ?? createRevision;
 }
 
 /** Returns the lane as it is stored, where `normal` is left out. */

@@ -8,7 +8,7 @@ import type { SortKeyGenerator } from './sort-keys.ts';
 
 export interface KeptResult extends Pick<StoredJobOptions, 'key' | 'priority'> {
   readonly id: string;
-  /** The create revision of the job's payload. It tells which of the jobs with one id is the newest. */
+  /** See `findAddedRevision`. */
   readonly addedRevision: number;
   readonly attempts: number;
   readonly finishedMs: number;

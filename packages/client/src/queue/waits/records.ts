@@ -6,7 +6,7 @@ import { unlessAborted } from '../../support/deadline.ts';
 import { buildDeadLetterReads } from '../layout/dead-letters.ts';
 import { encodeName, parseOriginalSortKey } from '../layout/entries.ts';
 import type { QueueKeys } from '../layout/keys.ts';
-import { createWorkflow, parsePayload, parseRecord, type Workflow } from '../layout/payloads.ts';
+import { createWorkflow, findAddedRevision, parsePayload, parseRecord, type Workflow } from '../layout/payloads.ts';
 import { type KeptResult, parseResults, resultPrefix } from '../layout/results.ts';
 import type { SortKeyGenerator } from '../layout/sort-keys.ts';
 import { chunk, MAX_READS, readInBatches } from '../layout/transactions.ts';
@@ -37,10 +37,11 @@ export interface UnfinishedJob {
   readonly path: string | null;
   /** A job without a workflow has an empty one here. */
   readonly workflow: Workflow;
+  readonly addedRevision: number;
 }
 
 export interface JobRecords {
-  /** The newest job comes first, and dead letters come last. */
+  /** The newest job comes first. */
   readonly unfinished: readonly UnfinishedJob[];
   /** Set only if the newest job with the id has completed. */
   readonly kept: KeptResult | undefined;
@@ -88,17 +89,19 @@ function buildReads(keys: QueueKeys, id: string): Operation[] {
 
 function parseRecords({ context, keys, sortKeys }: Scope, id: string, read: readonly RangeResult[]): JobRecords {
   const [payloads = [], results = [], ...deadLetters] = read.map(({ entries }) => entries);
-  const newestFirst = (entries: readonly Entry[]) => entries.toSorted((a, b) => b.createRevision - a.createRevision);
-  const live = newestFirst(payloads).flatMap((stored): UnfinishedJob[] => {
+  const live = payloads.flatMap((stored): UnfinishedJob[] => {
     const path = stored.key.slice(keys.payloads.length);
-    const { id: storedId, workflow = createWorkflow(parseOriginalSortKey(path)) } = parsePayload(path, stored);
-    return storedId === id ? [{ stored, path, workflow }] : [];
+    const payload = parsePayload(path, stored);
+    const { workflow = createWorkflow(parseOriginalSortKey(path)) } = payload;
+    return payload.id === id ? [{ stored, path, workflow, addedRevision: findAddedRevision(payload, stored) }] : [];
   });
-  const failed = newestFirst(deadLetters.flat()).map((stored): UnfinishedJob => {
-    return { stored, path: null, workflow: parseRecord(stored).workflow ?? createWorkflow(sortKeys.create(0)) };
+  const failed = deadLetters.flat().map((stored): UnfinishedJob => {
+    const record = parseRecord(stored);
+    const { workflow = createWorkflow(sortKeys.create(0)) } = record;
+    return { stored, path: null, workflow, addedRevision: findAddedRevision(record, stored) };
   });
-  const unfinished = [...live, ...failed];
+  const unfinished = [...live, ...failed].sort((a, b) => b.addedRevision - a.addedRevision);
   const [kept] = parseResults(results, id, context.clock.wallMs());
-  const isNewest = kept !== undefined && unfinished.every(({ stored }) => stored.createRevision < kept.addedRevision);
+  const isNewest = kept !== undefined && kept.addedRevision > (unfinished[0]?.addedRevision ?? 0);
   return { unfinished, kept: isNewest ? kept : undefined, results, revision: (read[0] as RangeResult).revision };
 }

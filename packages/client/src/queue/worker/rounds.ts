@@ -22,7 +22,7 @@ import {
 import { deadLetterKey, type Failure, formatDeadLetter } from '../layout/dead-letters.ts';
 import { deleteJob, deleteSuspensionMarks, type JobEntry, putEntry } from '../layout/entries.ts';
 import { releaseSlot, type WakeUp } from '../layout/groups.ts';
-import { type Payload, parsePayload } from '../layout/payloads.ts';
+import { findAddedRevision, type Payload, parsePayload } from '../layout/payloads.ts';
 import { chunk, compare, isUnchanged, packOperations, readAtomically, when } from '../layout/transactions.ts';
 import type { WorkerScope } from '../maintenance/maintenance-task.ts';
 import { reportDeadLetter } from '../waits/endings.ts';
@@ -262,8 +262,13 @@ export class RoundWriter {
       // A message may arrive up to the last moment (Q17).
       conditions.push(isUnchanged(stored.key, stored), ...(isFirst ? [key(name).isAbsent()] : []));
       const payload = parsePayload(claim.entry.job, stored);
+      const hasGeneratedId = claim.entry.job.endsWith('/');
+      const addedRevision = hasGeneratedId ? undefined : findAddedRevision(payload, stored);
       return [
-        put(isFirst ? name : `${name}#${sortKeys.nextSuffix()}`, formatDeadLetter(payload, failure)),
+        put(
+          isFirst ? name : `${name}#${sortKeys.nextSuffix()}`,
+          formatDeadLetter({ ...payload, addedRevision }, failure),
+        ),
         ...reportDeadLetter(this.#scope, payload),
       ];
     });
