@@ -255,11 +255,11 @@ test('large backlogs in both lanes of a priority are served in order, before a l
   const { queue, work } = start();
   const values = Array.from({ length: 3_000 }, (_, value) => value);
   await queue.add(-1, { priority: 'low', keepResult: '1h' });
-  await queue.addAll(values.map((value) => ({ value, keepResult: value % 3 === 0 ? '1h' : undefined })));
-  const started: number[] = [];
-  await work(({ value }) => void started.push(value as number));
-  expect([started.length, started.at(-1)]).toEqual([3_001, -1]);
-  expect(Math.max(...started.slice(0, -1).map((value, index) => Math.abs(value - index)))).toBeLessThan(300);
+  const isKept = (value: number) => (value < 1_000 ? value % 3 === 0 : value % 1_000 < 500);
+  await queue.addAll(values.map((value) => ({ value, keepResult: isKept(value) ? '1h' : undefined })));
+  const started: unknown[] = [];
+  await work(({ value }) => void started.push(value));
+  expect(started).toEqual([...values, -1]);
 });
 
 test('children that do not fit one request are not added, and the error says so', async () => {

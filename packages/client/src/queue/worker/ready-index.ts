@@ -9,7 +9,7 @@ import type { Change, Entry, RangeResult } from '../../store/types.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { FolderCursor, readPages } from '../layout/cursor.ts';
 import { type JobEntry, parseEntry } from '../layout/entries.ts';
-import { LANES, PRIORITIES, toPriorityIndex } from '../layout/keys.ts';
+import { isGuarded, LANES, PRIORITIES, toGuardedLane, toPriority, toPriorityIndex } from '../layout/keys.ts';
 import { extractSortKey, hashSortKey, ownerRank, parseTimestamp } from '../layout/sort-keys.ts';
 import type { WorkerScope } from '../maintenance/maintenance-task.ts';
 import type { AdmittedJob } from './admission.ts';
@@ -55,6 +55,8 @@ interface Lane {
   floorMs: number;
   /** Whether the lane has entries beyond the last page that was read. */
   hasMore: boolean;
+  /** The sort key at which the last page ended, if there were more entries. */
+  pageEnd: string | undefined;
   /** The furthest key that was read since the worker last reached the end of the lane. */
   furthestKey: string | undefined;
 }
@@ -80,6 +82,7 @@ export class ReadyIndex {
       cursor: new FolderCursor(scope.keys.lane(lane)),
       floorMs: 0,
       hasMore: false,
+      pageEnd: undefined,
       furthestKey: undefined,
     }));
   }
@@ -114,8 +117,14 @@ export class ReadyIndex {
       a.entry.sortKey < b.entry.sortKey ? -1 : 1,
     );
     return PRIORITIES.slice(0, this.#firstIncompletePriority + 1).map((_, index) =>
-      sortedCandidates.filter(({ entry }) => toPriorityIndex(entry.priority) === index),
+      sortedCandidates.filter(({ entry }) => toPriorityIndex(entry.priority) === index && !this.#mayOvertake(entry)),
     );
+  }
+
+  /** Whether the other lane of the entry's priority may have older entries that were not read. */
+  #mayOvertake({ priority = 'normal', sortKey }: JobEntry): boolean {
+    const otherLane = isGuarded(priority) ? toPriority(priority) : toGuardedLane(toPriority(priority));
+    return sortKey > (this.#lanes[LANES.indexOf(otherLane)]?.pageEnd ?? sortKey);
   }
 
   /** The index of the highest priority that has unread entries, or one beyond all. */
@@ -193,6 +202,7 @@ export class ReadyIndex {
     for (const [index, lane] of this.#lanes.entries()) {
       const { entries, more } = pages[index] as RangeResult;
       const lastKey = entries.at(-1)?.key ?? '';
+      lane.pageEnd = more ? extractSortKey(lastKey) : undefined;
       lane.furthestKey = more ? maxKey(lastKey, lane.furthestKey ?? '') : undefined;
       for (const each of entries) this.#upsert(each, previous.get(each.key) ?? this.#oldestCandidates.get(each.key));
       // A page that has skipped entries says nothing about the start of the lane, and must not uncover lower priorities.
