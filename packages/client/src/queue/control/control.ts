@@ -18,7 +18,7 @@ import { buildDeadLetterReads } from '../layout/dead-letters.ts';
 import { type JobEntry, waitingSinceMs } from '../layout/entries.ts';
 import { formatHandle, parseJobReference } from '../layout/handles.ts';
 import { PRIORITIES, type QueueKeys, toPriorityIndex } from '../layout/keys.ts';
-import { findAddedRevision, hasBegunSteps, type JobRecord } from '../layout/payloads.ts';
+import { compareNewestFirst, findAddOrder, hasBegunSteps, type JobRecord } from '../layout/payloads.ts';
 import { type KeptResult, parseResults, resultPrefix } from '../layout/results.ts';
 import { isNeverDue, parseDueMs, type SortKeyGenerator } from '../layout/sort-keys.ts';
 import { packOperations } from '../layout/transactions.ts';
@@ -53,7 +53,7 @@ export interface InspectedJob<T = unknown, Result = unknown> extends JobDetails<
 }
 
 interface DatedJob<T, Result> {
-  readonly addedRevision: number;
+  readonly addOrder: string;
   readonly job: InspectedJob<T, Result>;
 }
 
@@ -104,19 +104,19 @@ export class QueueControl<T, Result = unknown>
       const views = [...waiting, ...running].map(({ view }) => view);
       const describe = await loadWorkflowDescriber(this.#scope, views);
       const jobs = views.map((view, index): DatedJob<T, Result> => {
-        const { priority, error, sortKey, addedRevision = 0 } = view;
+        const { priority, error, sortKey, addOrder = '' } = view;
         if (index >= waiting.length) {
           const job = { ...this.#describeRunning(view), ...describe(view), priority, error };
-          return { addedRevision, job: { ...job, state: 'running' } };
+          return { addOrder, job: { ...job, state: 'running' } };
         }
         const state = parseDueMs(sortKey) > nowMs ? 'delayed' : 'waiting';
         const deadline = isNeverDue(sortKey) && { dueMs: undefined };
-        return { addedRevision, job: { ...this.#describeWaiting(view), ...describe(view), ...deadline, state } };
+        return { addOrder, job: { ...this.#describeWaiting(view), ...describe(view), ...deadline, state } };
       });
       // Only a job with a workflow outlives its replacement for long.
       if (jobs.length < limit || views.some(({ workflow }) => workflow !== undefined))
         jobs.push(...(await this.#inspectEnded(id)));
-      jobs.sort((a, b) => b.addedRevision - a.addedRevision);
+      jobs.sort(compareNewestFirst);
       if (jobs.length > 0) return jobs.slice(0, limit).map(({ job }) => job);
     }
     return [];
@@ -132,10 +132,10 @@ export class QueueControl<T, Result = unknown>
     const failedJobs = failed.map((job): DatedJob<T, Result> => {
       const { attempts = 0, ...described } = this.#describeFailed(job);
       const inspected = { ...described, ...describe(job), priority: job.priority, attempt: attempts };
-      return { addedRevision: findAddedRevision(job, job), job: { ...inspected, state: 'failed' } };
+      return { addOrder: findAddOrder(job), job: { ...inspected, state: 'failed' } };
     });
     const completedJobs = parseResults(results, id, context.clock.wallMs()).map((kept) => {
-      return { addedRevision: kept.addedRevision, job: this.#describeCompleted(kept) };
+      return { addOrder: kept.addOrder, job: this.#describeCompleted(kept) };
     });
     return [...failedJobs, ...completedJobs];
   }
@@ -254,7 +254,7 @@ export class QueueControl<T, Result = unknown>
   /** The handle matches no job. */
   #describeCompleted(kept: KeptResult): InspectedJob<T, Result> {
     const { id, key, priority, attempts, finishedMs, steps } = kept;
-    const handle = formatHandle({ type: 'payload', revision: kept.addedRevision, path: '' });
+    const handle = formatHandle({ type: 'payload', revision: 0, path: '' });
     const values = { value: kept.value as AsJson<T>, result: kept.result as AsJson<Result> };
     return { id, handle, state: 'done', key, priority, ...values, attempt: attempts, finishedMs, steps };
   }

@@ -20,7 +20,6 @@ const BATCH_JOBS = 32;
 export interface ListedFailedJob extends FailedJob {
   readonly id: string;
   readonly handle: string;
-  readonly createRevision: number;
 }
 
 type Action = 'retry' | 'discard';
@@ -152,7 +151,7 @@ export class FailedJobs {
   }
 
   #toNewJob(stored: Entry): QueuedJob {
-    const { id, key, atOnce, priority, traceparent, workflow, addedRevision, value = null } = this.#parse(stored);
+    const { id, key, atOnce, priority, traceparent, workflow, addOrder, value = null } = this.#parse(stored);
     return {
       keys: this.#scope.keys,
       id,
@@ -161,7 +160,7 @@ export class FailedJobs {
       priority,
       traceparent,
       workflow,
-      addedRevision,
+      addOrder,
       sortKey: this.#scope.sortKeys.create(0),
       json: JSON.stringify(value),
     };
@@ -185,8 +184,7 @@ export class FailedJobs {
   #parse(stored: Entry): ListedFailedJob {
     const id = decodeURIComponent(this.#parseEncodedId(stored));
     const path = stored.key.slice(this.#scope.keys.failed.length);
-    const { createRevision } = stored;
-    const handle = formatHandle({ type: 'failed', revision: createRevision, path });
-    return { ...parseDeadLetter(stored), id, handle, createRevision };
+    const handle = formatHandle({ type: 'failed', revision: stored.createRevision, path });
+    return { ...parseDeadLetter(stored), id, handle };
   }
 }

@@ -37,7 +37,14 @@ import { releaseSlot } from '../layout/groups.ts';
 import { formatHandle, type Handle, parseJobReference } from '../layout/handles.ts';
 import { LANES, prefixEnd } from '../layout/keys.ts';
 import { enqueue } from '../layout/new-jobs.ts';
-import { findAddedRevision, findLane, hasBegunSteps, type Payload, parsePayload } from '../layout/payloads.ts';
+import {
+  compareNewestFirst,
+  findAddOrder,
+  findLane,
+  hasBegunSteps,
+  type Payload,
+  parsePayload,
+} from '../layout/payloads.ts';
 import { isDueNoLater } from '../layout/sort-keys.ts';
 import { chunk, compare, isUnchanged, packOperations, takeBatch, when } from '../layout/transactions.ts';
 import { migrateOldJobs, readMigrated } from '../migrations/old-jobs.ts';
@@ -60,7 +67,7 @@ const BULK_REMOVALS_PER_TXN = 64;
 /** A removal names the dedup key four times, and a character of its id takes up to nine bytes there. */
 const BYTES_PER_ID_CHARACTER = 36;
 
-export interface JobView extends Pick<Payload, 'key' | 'priority' | 'workflow' | 'addedRevision'> {
+export interface JobView extends Pick<Payload, 'key' | 'priority' | 'workflow' | 'addOrder'> {
   readonly id: string;
   readonly handle: string;
   readonly value: unknown;
@@ -207,14 +214,14 @@ export class JobLookup {
         return {
           job,
           handle: formatPayloadHandle(job, stored),
-          payload: { ...payload, addedRevision: findAddedRevision(payload, stored) },
+          payload: { ...payload, addOrder: findAddOrder(payload, parseOriginalSortKey(job)) },
           sortKey: byKey.get(`${newSortKeys}${job}`)?.text ?? parseOriginalSortKey(job),
           error: byKey.get(`${errors}${job}`)?.text,
           isPayloadUnchanged: isUnchanged(stored.key, stored),
         };
       })
       .filter(({ payload }) => ids.includes(payload.id))
-      .sort((a, b) => b.payload.addedRevision - a.payload.addedRevision);
+      .sort((a, b) => compareNewestFirst(a.payload, b.payload));
   }
 
   /** Reads where the jobs wait, and who has claimed the others, at one revision. */

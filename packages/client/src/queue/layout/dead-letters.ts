@@ -25,9 +25,9 @@ export function buildDeadLetterReads(keys: QueueKeys, id: string): Operation[] {
 }
 
 export function formatDeadLetter(job: JobRecord, failure: Failure): string {
-  const { key, atOnce, priority, traceparent, workflow, addedRevision, value = null } = job;
+  const { key, atOnce, priority, traceparent, workflow, addOrder, value = null } = job;
   return formatRecord(
-    { key, atOnce, priority, traceparent, workflow, addedRevision, ...failure },
+    { key, atOnce, priority, traceparent, workflow, addOrder, ...failure },
     JSON.stringify(value),
     false,
   );

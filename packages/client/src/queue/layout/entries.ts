@@ -103,7 +103,7 @@ export function createJob(
     priority,
     traceparent,
     workflow,
-    addedRevision: job.addedRevision,
+    addOrder: job.addOrder,
     turn: job.turn,
   };
   const text = formatRecord(metadata, json, shouldPad);

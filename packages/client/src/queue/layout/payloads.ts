@@ -34,8 +34,8 @@ export interface JobRecord extends StoredJobOptions {
   readonly traceparent?: string | undefined;
   /** Missing unless the job has a step, a wait, a message, a parent or `keepResult`. */
   readonly workflow?: Workflow | undefined;
-  /** The create revision of the job's first payload. It is stored once a job that may share its id is dead-lettered. */
-  readonly addedRevision?: number | undefined;
+  /** Stored only if `findAddOrder` could not tell it otherwise. */
+  readonly addOrder?: string | undefined;
   readonly value: unknown;
 }
 
@@ -108,12 +108,16 @@ export function hasBegunSteps(job: Pick<JobRecord, 'workflow'> | undefined): boo
   return job?.workflow?.hasBegun === true;
 }
 
-/** Orders the jobs with one id by their adds, whatever has failed or was retried since. */
-export function findAddedRevision(
-  { addedRevision }: JobRecord,
-  { createRevision }: Pick<Entry, 'createRevision'>,
-): number {
-  return addedRevision ?? createRevision;
+/**
+ * Returns the string that orders the jobs with one id by their adds, whatever has failed or was retried since. It is the
+ * job's first sort key, unless `replace` had to raise it. A revision would not survive a copy of the store.
+ */
+export function findAddOrder({ addOrder, workflow }: Omit<JobRecord, 'value'>, originalSortKey = ''): string {
+  return addOrder ?? workflow?.origin ?? originalSortKey;
+}
+
+export function compareNewestFirst(a: { readonly addOrder: string }, b: { readonly addOrder: string }): number {
+  return Number(a.addOrder < b.addOrder) - Number(a.addOrder > b.addOrder);
 }
 
 /** Returns the lane as it is stored, where `normal` is left out. */

@@ -3,13 +3,13 @@ import { del, type Operation, put } from '../../store/operations.ts';
 import type { Entry, FinishedStep } from '../../store/types.ts';
 import { encodeName } from './entries.ts';
 import type { QueueKeys } from './keys.ts';
-import { parseObject, type StoredJobOptions } from './payloads.ts';
+import { compareNewestFirst, parseObject, type StoredJobOptions } from './payloads.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 
 export interface KeptResult extends Pick<StoredJobOptions, 'key' | 'priority'> {
   readonly id: string;
-  /** See `findAddedRevision`. */
-  readonly addedRevision: number;
+  /** See `findAddOrder`. */
+  readonly addOrder: string;
   readonly attempts: number;
   readonly finishedMs: number;
   readonly expiresMs: number;
@@ -47,5 +47,5 @@ export function parseResults(entries: readonly Entry[], id: string, nowMs: numbe
   return entries
     .map((stored) => parseObject<KeptResult>(stored) as KeptResult | null)
     .filter((kept): kept is KeptResult => kept?.id === id && kept.expiresMs > nowMs)
-    .sort((a, b) => b.addedRevision - a.addedRevision);
+    .sort(compareNewestFirst);
 }

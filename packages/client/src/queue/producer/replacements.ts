@@ -1,9 +1,11 @@
 /** Implements the `replace` option of a queue's `add`. Each batch of such calls needs several requests. */
 import { type RecipeContext, retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { del, get } from '../../store/operations.ts';
+import type { Entry } from '../../store/types.ts';
 import { createCallScope } from '../call-scope.ts';
 import { type FoundJobs, JobLookup, MAX_REMOVALS_PER_TXN, mergeRemovals } from '../control/lookup.ts';
-import { hasBegunSteps } from '../layout/payloads.ts';
+import { buildDeadLetterReads, parseDeadLetter } from '../layout/dead-letters.ts';
+import { findAddOrder, hasBegunSteps } from '../layout/payloads.ts';
 import { resultPrefix } from '../layout/results.ts';
 import type { SortKeyGenerator } from '../layout/sort-keys.ts';
 import { isUnchanged, readAtomically, takeBatch } from '../layout/transactions.ts';
@@ -32,26 +34,26 @@ export async function replaceJobs(
   for (let jobs = batch; ; jobs = jobs.slice(0, Math.ceil(jobs.length / 2))) {
     // Every `add` with an id writes its dedup key, and the commit requires that key to be unchanged. So two concurrent
     // calls cannot both conclude that no job is waiting.
-    const dedupReads = await readAtomically(
-      context,
-      signal,
-      jobs.map(({ idKey }) => get(idKey as string)),
-    );
+    const reads = jobs.flatMap(({ id, idKey }) => [get(idKey as string), ...buildDeadLetterReads(keys, id)]);
+    const results = [...(await readAtomically(context, signal, reads))];
     const found = await retryUntilAnswered(context, signal, () =>
       lookup.findAll(
         jobs.map(({ id }) => id),
         true,
       ),
     );
-    const plans = jobs.map((job, index) => {
+    const plans = jobs.map((job) => {
+      const [[idEntry] = [], ...deadLetters] = results
+        .splice(0, reads.length / jobs.length)
+        .map(({ entries }) => entries);
       const { replaced, isNew } = selectReplaced(found.get(job.id) as FoundJobs);
       const { conditions, operations } = mergeRemovals(replaced);
-      const isIdUnchanged = isUnchanged(job.idKey as string, dedupReads[index]?.entries[0]);
+      const isIdUnchanged = isUnchanged(job.idKey as string, idEntry);
       const excess = replaced.slice(MAX_REMOVALS_PER_TXN);
       // An earlier job's result must not pass for that of the new job.
       const deleteResults = del({ prefix: resultPrefix(keys, job.id) });
       return {
-        job,
+        job: placeAfterSurvivors(job, found.get(job.id) as FoundJobs, deadLetters.flat()),
         isNew,
         excess,
         conditions: [isIdUnchanged, ...conditions],
@@ -80,6 +82,20 @@ export async function replaceJobs(
     )
       return taken.map(({ isNew }) => isNew);
   }
+}
+
+/** The new job must count as the newest, even if its producer's clock is behind, or an earlier job was due later. */
+function placeAfterSurvivors(
+  job: AddRequest,
+  { waiting, running }: FoundJobs,
+  deadLetters: readonly Entry[],
+): AddRequest {
+  const views = [...waiting.filter(({ view }) => hasBegunSteps(view)), ...running].map(({ view }) => view);
+  const [last = ''] = [...views, ...deadLetters.map(parseDeadLetter)]
+    .map((each) => findAddOrder(each))
+    .sort()
+    .reverse();
+  return last < job.sortKey ? job : { ...job, addOrder: `${last}+` };
 }
 
 /** A job that has begun a step runs to its end (Q15 in SPEC.md). */

@@ -6,7 +6,14 @@ import { unlessAborted } from '../../support/deadline.ts';
 import { buildDeadLetterReads } from '../layout/dead-letters.ts';
 import { encodeName, parseOriginalSortKey } from '../layout/entries.ts';
 import type { QueueKeys } from '../layout/keys.ts';
-import { createWorkflow, findAddedRevision, parsePayload, parseRecord, type Workflow } from '../layout/payloads.ts';
+import {
+  compareNewestFirst,
+  createWorkflow,
+  findAddOrder,
+  parsePayload,
+  parseRecord,
+  type Workflow,
+} from '../layout/payloads.ts';
 import { type KeptResult, parseResults, resultPrefix } from '../layout/results.ts';
 import type { SortKeyGenerator } from '../layout/sort-keys.ts';
 import { chunk, MAX_READS, readInBatches } from '../layout/transactions.ts';
@@ -37,7 +44,7 @@ export interface UnfinishedJob {
   readonly path: string | null;
   /** A job without a workflow has an empty one here. */
   readonly workflow: Workflow;
-  readonly addedRevision: number;
+  readonly addOrder: string;
 }
 
 export interface JobRecords {
@@ -93,15 +100,15 @@ function parseRecords({ context, keys, sortKeys }: Scope, id: string, read: read
     const path = stored.key.slice(keys.payloads.length);
     const payload = parsePayload(path, stored);
     const { workflow = createWorkflow(parseOriginalSortKey(path)) } = payload;
-    return payload.id === id ? [{ stored, path, workflow, addedRevision: findAddedRevision(payload, stored) }] : [];
+    return payload.id === id ? [{ stored, path, workflow, addOrder: findAddOrder(payload, workflow.origin) }] : [];
   });
   const failed = deadLetters.flat().map((stored): UnfinishedJob => {
     const record = parseRecord(stored);
     const { workflow = createWorkflow(sortKeys.create(0)) } = record;
-    return { stored, path: null, workflow, addedRevision: findAddedRevision(record, stored) };
+    return { stored, path: null, workflow, addOrder: findAddOrder(record) };
   });
-  const unfinished = [...live, ...failed].sort((a, b) => b.addedRevision - a.addedRevision);
+  const unfinished = [...live, ...failed].sort(compareNewestFirst);
   const [kept] = parseResults(results, id, context.clock.wallMs());
-  const isNewest = kept !== undefined && kept.addedRevision > (unfinished[0]?.addedRevision ?? 0);
+  const isNewest = kept !== undefined && kept.addOrder > (unfinished[0]?.addOrder ?? '');
   return { unfinished, kept: isNewest ? kept : undefined, results, revision: (read[0] as RangeResult).revision };
 }

@@ -271,24 +271,29 @@ test('children that do not fit one request are not added, and the error says so'
   expect(await children.status()).toMatchObject({ waiting: 0 });
 });
 
-test('`send`, `result` and `get` go to the job that was added last, whichever fails or is retried later', async () => {
-  const { queue, work } = start();
-  const broken = new Set<unknown>(['new']);
-  const handler: Handler = async (job) => {
-    if (broken.has(job.value)) throw new Error('broken');
-    return [job.value, await job.receive('go')];
-  };
-  await queue.add('old', { id: 'A', keepResult: '1h' });
-  await work(handler);
-  await queue.add('new', { id: 'A', keepResult: '1h', replace: true });
-  await work(handler);
-  expect(await queue.send('A', 'go', 'for the new one')).toBe(true);
-  await expect(queue.result('A')).rejects.toMatchObject({ code: 'JobFailed' });
-  broken.add('old').delete('new');
-  await Promise.all([queue.reschedule('A', { after: 0 }).then(() => queue.retry('A')), work(handler)]);
-  for (const state of ['failed', 'retried']) {
-    expect(await queue.result('A'), state).toEqual(['new', 'for the new one']);
-    expect(await queue.get('A'), state).toMatchObject({ state: 'done', value: 'new' });
-    await queue.retry('A');
-  }
-});
+test.each([0, HOUR])(
+  '`send`, `result` and `get` go to the job that was added last, by a clock %i ms behind',
+  async (skewMs) => {
+    const { queue, work, connect } = start();
+    const producer = connect();
+    producer.client.skewMs = -skewMs;
+    const broken = new Set<unknown>(['new']);
+    const handler: Handler = async (job) => {
+      if (broken.has(job.value)) throw new Error('broken');
+      return [job.value, await job.receive('go')];
+    };
+    await queue.add('old', { id: 'A', keepResult: '1h' });
+    await work(handler);
+    await producer.store.queue('a').add('new', { id: 'A', keepResult: '1h', replace: true });
+    await work(handler);
+    expect(await queue.send('A', 'go', 'for the new one')).toBe(true);
+    await expect(queue.result('A')).rejects.toMatchObject({ code: 'JobFailed' });
+    broken.add('old').delete('new');
+    await Promise.all([queue.reschedule('A', { after: 0 }).then(() => queue.retry('A')), work(handler)]);
+    for (const state of ['failed', 'retried']) {
+      expect(await queue.result('A'), state).toEqual(['new', 'for the new one']);
+      expect(await queue.get('A'), state).toMatchObject({ state: 'done', value: 'new' });
+      await queue.retry('A');
+    }
+  },
+);

@@ -3,7 +3,7 @@ import { toJson } from '../../recipes/shared/arguments.ts';
 import { errorText } from '../../recipes/shared/error-text.ts';
 import { misuseError } from '../../support/error.ts';
 import { countAttempts, jobExists } from '../layout/entries.ts';
-import { findAddedRevision, MAX_WORKFLOW_LENGTH, parseRecord } from '../layout/payloads.ts';
+import { findAddOrder, MAX_WORKFLOW_LENGTH, parseRecord } from '../layout/payloads.ts';
 import { putResult } from '../layout/results.ts';
 import { when } from '../layout/transactions.ts';
 import { abandonChildren, hasResult, reportToParent } from '../waits/endings.ts';
@@ -30,7 +30,7 @@ export function complete(attempt: Attempt, job: ClaimedJob, returned: unknown): 
         id,
         key,
         priority,
-        addedRevision: findAddedRevision(payload, storedPayload),
+        addOrder: findAddOrder(payload),
         attempts: countAttempts(entry) + 1,
       };
       const kept = { ...facts, ...ending, expiresMs: ending.finishedMs + keepMs, value, steps };

@@ -20,9 +20,9 @@ import {
   startedKey,
 } from '../layout/claims.ts';
 import { deadLetterKey, type Failure, formatDeadLetter } from '../layout/dead-letters.ts';
-import { deleteJob, deleteSuspensionMarks, type JobEntry, putEntry } from '../layout/entries.ts';
+import { deleteJob, deleteSuspensionMarks, type JobEntry, parseOriginalSortKey, putEntry } from '../layout/entries.ts';
 import { releaseSlot, type WakeUp } from '../layout/groups.ts';
-import { findAddedRevision, type Payload, parsePayload } from '../layout/payloads.ts';
+import { findAddOrder, type Payload, parsePayload } from '../layout/payloads.ts';
 import { chunk, compare, isUnchanged, packOperations, readAtomically, when } from '../layout/transactions.ts';
 import type { WorkerScope } from '../maintenance/maintenance-task.ts';
 import { reportDeadLetter } from '../waits/endings.ts';
@@ -263,12 +263,9 @@ export class RoundWriter {
       conditions.push(isUnchanged(stored.key, stored), ...(isFirst ? [key(name).isAbsent()] : []));
       const payload = parsePayload(claim.entry.job, stored);
       const hasGeneratedId = claim.entry.job.endsWith('/');
-      const addedRevision = hasGeneratedId ? undefined : findAddedRevision(payload, stored);
+      const addOrder = hasGeneratedId ? undefined : findAddOrder(payload, parseOriginalSortKey(claim.entry.job));
       return [
-        put(
-          isFirst ? name : `${name}#${sortKeys.nextSuffix()}`,
-          formatDeadLetter({ ...payload, addedRevision }, failure),
-        ),
+        put(isFirst ? name : `${name}#${sortKeys.nextSuffix()}`, formatDeadLetter({ ...payload, addOrder }, failure)),
         ...reportDeadLetter(this.#scope, payload),
       ];
     });
