@@ -154,3 +154,29 @@ test('the steps of different jobs share commits, and a conflict of one fails no 
   expect(await Promise.all(ids.map((id) => queue.result(id)))).toEqual(ids.map(() => 1));
   expect(server.revision - revisionBefore).toBeLessThan(2 * ids.length);
 });
+
+test.each(['step', 'transact'] as const)(
+  'a race keeps its winner if the response to its %s is late (Q14)',
+  async (type) => {
+    const world = startVirtualStore();
+    const { client, clock } = world;
+    const propose = client.propose.bind(client);
+    client.propose = async (request, limits) => {
+      const response = await propose(request, limits);
+      if (isLate) await ((isLate = false), clock.sleep(600));
+      return response;
+    };
+    let isLate = false;
+    const winners: unknown[] = [];
+    const handler = async (job: Job<unknown>) => {
+      const other = type === 'step' ? 'transact' : 'step';
+      const courier = job[type]('courier', () => ((isLate = true), 'courier'));
+      const post = job[other]('post', () => clock.sleep(150).then(() => 'post'));
+      winners.push(await Promise.race([courier, post]));
+      await Promise.all([courier, post]);
+      if (job.attempt === 1) throw new Error('once');
+    };
+    await runJob(handler, {}, world);
+    expect(winners).toEqual(['courier', 'courier']);
+  },
+);

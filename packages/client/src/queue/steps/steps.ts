@@ -106,7 +106,8 @@ export class Steps implements WaitOwner {
   }
 
   onWaitFailed(error: unknown): void {
-    if (!this.#attempt.hasEnded) this.#failure ??= { name: '', error, isHidden: false };
+    if (!this.#attempt.hasEnded) this.#fail('', error);
+    else this.#order.expectNoMore();
   }
 
   /** Call it when the handler ends. */
@@ -164,7 +165,7 @@ export class Steps implements WaitOwner {
 
   #track<Result>(name: string, work: Promise<Result>): Promise<Result> {
     const result = work.catch((error: unknown) => {
-      this.#failure ??= { name: String(name), error, isHidden: false };
+      this.#fail(String(name), error);
       throw error;
     });
     this.#running.add(result);
@@ -176,11 +177,17 @@ export class Steps implements WaitOwner {
     return result;
   }
 
+  #fail(name: string, error: unknown): void {
+    this.#failure ??= { name, error, isHidden: false };
+    this.#order.expectNoMore();
+  }
+
   /** Returns false if the step has finished in an earlier attempt. */
   #begin(name: string): boolean {
     if (this.#failure !== null) this.#failure.isHidden = true;
     this.#checkCall(name);
     this.#usedNames.add(name);
+    this.#order.expect(name);
     if (findStep(this.log.workflow, name) !== undefined) return false;
     this.#checkMayStart();
     if (this.#knownNames.add(name).size > MAX_STEPS)
@@ -189,11 +196,11 @@ export class Steps implements WaitOwner {
   }
 
   async #deliver(name: string): Promise<unknown> {
-    const { steps } = this.log.workflow;
-    const index = steps.findIndex((step) => step.name === name);
-    assertInvariant(index >= 0, 'Q14: a step resolves only after it is stored');
-    await this.#order.awaitTurn(index);
-    return structuredClone((steps[index] as FinishedStep).value);
+    const { workflow } = this.log;
+    const step = findStep(workflow, name);
+    assertInvariant(step !== undefined, 'Q14: a step resolves only after it is stored');
+    await this.#order.awaitTurn(name, workflow.steps);
+    return structuredClone((step as FinishedStep).value);
   }
 
   #checkCall(name: string): void {
@@ -232,7 +239,7 @@ export class Steps implements WaitOwner {
       await inStepSpan(name, execute);
     } catch (error) {
       // The failure is recorded here too, before the next transaction gets its turn.
-      this.#failure ??= { name, error, isHidden: false };
+      this.#fail(name, error);
       observer?.report(`fails step "${name}" of job ${id}: ${errorText(error)}`);
       throw error;
     }
