@@ -1,18 +1,44 @@
 /** Writes into the workflow of a job that the caller does not hold, as `queue.send` does (Q17 in SPEC.md). */
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { type Operation, put } from '../../store/operations.ts';
+import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import { ClientError, misuseError } from '../../support/error.ts';
 import { checkWorkflowLength, MAX_STEPS, rewriteRecord, type Workflow } from '../layout/payloads.ts';
 import { isUnchanged } from '../layout/transactions.ts';
+import { Semaphore } from '../semaphore.ts';
 import { putCheck } from './endings.ts';
 import { type JobCall, readRecordsOf, type UnfinishedJob } from './records.ts';
 
+interface Line {
+  readonly turns: Semaphore;
+  length: number;
+}
+
+const CONFLICT_BACKOFF: BackoffPolicy = { initialMs: 2, maxMs: 200, jitter: [0, 1] };
+
+/** The sends of one store to one job take turns, because each rewrites the job, and all but one would conflict. */
+const linesByStore = new WeakMap<object, Map<string, Line>>();
+
 /** Resolves with whether the job has this value under this name. */
 export async function send(call: JobCall, name: string, json: string): Promise<boolean> {
+  const { context, keys, id, signal } = call;
+  const lines = linesByStore.get(context.store) ?? new Map<string, Line>();
+  const lineKey = `${keys.payloads}${id}`;
+  const line = lines.get(lineKey) ?? { turns: new Semaphore(1), length: 0 };
+  linesByStore.set(context.store, lines.set(lineKey, line));
+  line.length++;
+  try {
+    return await line.turns.run(signal, () => storeMessage(call, name, json));
+  } finally {
+    if (--line.length === 0) lines.delete(lineKey);
+  }
+}
+
+async function storeMessage(call: JobCall, name: string, json: string): Promise<boolean> {
   const { context, keys, sortKeys, id } = call;
   let mayBeStored = false;
   try {
-    for (;;) {
+    for (const backoff = new Backoff(context.clock, CONFLICT_BACKOFF); ; await backoff.wait(call.signal)) {
       const { unfinished, kept } = await readRecordsOf(call);
       const job = kept === undefined ? unfinished[0] : undefined;
       const { steps = [], inbox = [], waits = [] }: Partial<Workflow> = job?.workflow ?? kept ?? {};

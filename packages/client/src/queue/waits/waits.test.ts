@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { Job, Queue, WorkOptions } from '../../store/types.ts';
 import { START_WALL_MS } from '../../testing/virtual-clock.ts';
 import { startVirtualStore } from '../../testing/virtual-store.ts';
@@ -297,3 +297,13 @@ test.each([0, HOUR])(
     }
   },
 );
+
+test('concurrent sends to one job take turns, and write once each', async () => {
+  const { queue, client } = start();
+  await queue.add(0, { id: 'A' });
+  client.maxLatencyMs = 3;
+  const propose = vi.spyOn(client, 'propose');
+  const names = Array.from({ length: 150 }, (_, index) => `vote ${index}`);
+  expect(await Promise.all(names.map((name) => queue.send('A', name, true)))).toEqual(names.map(() => true));
+  expect(propose).toHaveBeenCalledTimes(names.length);
+});
