@@ -412,10 +412,15 @@ export class JobLookup {
     const view = toJobView(entry);
     const reschedule = (afterMs: number): JobTransaction => {
       const group = view.key === undefined ? undefined : encodeName(view.key);
-      const movedEntry = withSortKey(entry, sortKeys.create(afterMs));
+      const holdsSlot = entry.isAdmitted || entry.turn !== undefined;
+      // A suspended job stays so, and a message or a child can still wake it.
+      const isSuspended = entry.waitTypes !== undefined && (holdsSlot || group === undefined);
+      const dueMs = this.#scope.context.clock.wallMs() + afterMs;
+      const sortKey = isSuspended && afterMs > 0 ? sortKeys.createSuspension(dueMs) : sortKeys.create(afterMs);
+      const movedEntry = withSortKey(entry, sortKey);
       // A job keeps its group slot if it is rescheduled to an earlier time, for example to skip a backoff. Otherwise
-      // later jobs of its group would overtake it (Q5 in SPEC.md).
-      if ((entry.isAdmitted || entry.turn !== undefined) && isDueNoLater(movedEntry.sortKey, entry.sortKey)) {
+      // later jobs of its group would overtake it (Q5 in SPEC.md). A suspended job always keeps it (Q16).
+      if (holdsSlot && (isSuspended || isDueNoLater(sortKey, entry.sortKey))) {
         return {
           conditions,
           operations: [del(stored.key), putNewSortKey(keys, movedEntry), putWaiting(keys, movedEntry)],

@@ -46,6 +46,8 @@ export class Steps implements WaitOwner {
   readonly #knownNames: Set<string>;
   readonly #usedNames = new Set<string>();
   readonly #running = new Set<Promise<unknown>>();
+  /** The steps among `#running`, without the waits. */
+  #runningStepCount = 0;
   /** The first failure of a step. The handler may catch it, but no step starts afterwards, and the attempt fails. */
   #failure: { readonly name: string; readonly error: unknown; isHidden: boolean } | null = null;
 
@@ -101,6 +103,10 @@ export class Steps implements WaitOwner {
     return this.#running.size > 0;
   }
 
+  get lingeredMs(): number {
+    return this.#waits?.lingeredMs ?? 0;
+  }
+
   get mayStore(): boolean {
     return this.#failure === null && !this.#signal.aborted && !this.log.isJobDone;
   }
@@ -117,7 +123,7 @@ export class Steps implements WaitOwner {
 
   /** A step that returns after `postpone` would be stored as finished, although it has put its work off. */
   checkMayPostpone(): void {
-    if (this.#running.size === 0) return;
+    if (this.#runningStepCount === 0) return;
     throw misuseError('postpone was called while a step runs. Throw to repeat a step, or postpone after it has ended.');
   }
 
@@ -154,7 +160,12 @@ export class Steps implements WaitOwner {
       }
       return this.#deliver(name);
     };
-    return this.#isAbandoned() ? never() : this.#track(name, replayOrExecute());
+    if (this.#isAbandoned()) return never();
+    this.#runningStepCount++;
+    return this.#track(
+      name,
+      replayOrExecute().finally(() => this.#runningStepCount--),
+    );
   }
 
   /** Whether a call comes from a suspended handler, or from a branch that has lost a race against the handler's end. */

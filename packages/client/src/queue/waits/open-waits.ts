@@ -61,6 +61,8 @@ export class OpenWaits {
   /** The revision at which the children were last counted. */
   #joinsRevision: number | null = null;
   #hasReportedEarlySuspension = false;
+  #lingeredMs = 0;
+  #lingeringSinceMs: number | null = null;
 
   constructor(attempt: Attempt, owner: WaitOwner) {
     const { clock } = attempt.queue.context;
@@ -80,7 +82,15 @@ export class OpenWaits {
     return { finished };
   }
 
+  /** How long the attempt has been kept open only because its handler might stir. */
+  get lingeredMs(): number {
+    const nowMs = this.#attempt.queue.context.clock.monotonicMs();
+    return this.#lingeredMs + nowMs - (this.#lingeringSinceMs ?? nowMs);
+  }
+
   onActivity(): void {
+    this.#lingeredMs = this.lingeredMs;
+    this.#lingeringSinceMs = null;
     this.#activityCount++;
     this.#activeMs = this.#attempt.queue.context.clock.monotonicMs();
     this.#alarm.wake();
@@ -126,6 +136,7 @@ export class OpenWaits {
       if (!owner.isBusy && !owner.mayStore) attempt.endEarly(null);
       else if (!owner.isBusy && patienceMs <= 0) attempt.endEarly(this.#suspend());
       else {
+        if (!owner.isBusy) this.#lingeringSinceMs ??= this.#activeMs;
         const untilDueMs = owner.mayStore ? this.#dueMs() - this.#nowMs() : POLL_MS;
         this.#alarm.scheduleIn(Math.min(POLL_MS, untilDueMs, owner.isBusy ? POLL_MS : patienceMs));
         await this.#alarm.wait();

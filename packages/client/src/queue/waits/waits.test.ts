@@ -307,3 +307,45 @@ test('concurrent sends to one job take turns, and write once each', async () => 
   expect(await Promise.all(names.map((name) => queue.send('A', name, true)))).toEqual(names.map(() => true));
   expect(propose).toHaveBeenCalledTimes(names.length);
 });
+
+test.each([
+  [300, { state: 'delayed', attempt: 0 }],
+  [1_500, { state: 'failed', error: expect.stringContaining('within 1000 ms') }],
+])('`timeout` counts a step of %i ms, but not the lingering before a suspension', async (stepMs, expected) => {
+  const { queue, work, clock } = start();
+  await queue.add(0, { id: 'A' });
+  const handler: Handler = async (job) => {
+    const answer = job.receive('answer');
+    await clock.sleep(400);
+    await job.step('ask', () => clock.sleep(stepMs));
+    await answer;
+  };
+  await work(handler, { timeout: '1s' });
+  expect(await queue.get('A')).toMatchObject(expected);
+});
+
+test('a suspended job that is rescheduled keeps its group, and a message still wakes it (Q16)', async () => {
+  const { queue, work } = start();
+  const ended: string[] = [];
+  await queue.addAll(['A', 'B'].map((id) => ({ id, value: 0, key: 'ann' })));
+  const handler: Handler = async (job) => {
+    if (job.id === 'A') await job.receive('answer', { timeout: '1m' });
+    ended.push(job.id);
+  };
+  await work(handler);
+  await queue.reschedule('A', { after: '1h' });
+  await work(handler);
+  await queue.send('A', 'answer', 1);
+  await work(handler);
+  expect(ended).toEqual(['A', 'B']);
+});
+
+test('a handler may postpone its job beside an open wait', async () => {
+  const { queue, work } = start();
+  await queue.add(0, { id: 'A' });
+  await work((job) => {
+    void job.receive('answer');
+    job.postpone('1h');
+  });
+  expect(await queue.get('A')).toMatchObject({ state: 'delayed', attempt: 0 });
+});

@@ -70,6 +70,17 @@ export class Attempt {
     this.#end.resolve(null);
   }
 
+  /** Sleeps until the attempt has worked for `ms`. Lingering before a suspension is no work. */
+  async elapse(ms: number, signal: AbortSignal): Promise<void> {
+    let remainingMs = ms;
+    let creditedMs = 0;
+    do {
+      await this.queue.context.clock.sleep(remainingMs, signal);
+      remainingMs = Math.floor(this.steps?.lingeredMs ?? 0) - creditedMs;
+      creditedMs += remainingMs;
+    } while (remainingMs > 0 && !signal.aborted);
+  }
+
   /** Returns `error`, for the caller to throw. */
   failFinally(error: ClientError): ClientError {
     this.finalError ??= error;

@@ -105,7 +105,7 @@ export class AttemptRunner<T> {
     const number = countAttempts(job.entry) + 1;
     try {
       const span = { id: job.payload.id, trace: job.payload.traceparent };
-      const run = () => this.#withTimeout(attempt.run(this.#handler), attempt.controller);
+      const run = () => this.#withTimeout(attempt.run(this.#handler), attempt);
       const returned = await inJobSpan(this.#queue.keys.name, span, run);
       if (attempt.steps !== null) job = await attempt.steps.log.settle();
       const { trackedSignal, postponedMs, suspension } = attempt;
@@ -142,15 +142,15 @@ export class AttemptRunner<T> {
     return claimList.registration.registryHasKey(cancellationKey(this.#queue.keys, claimList.key, position));
   }
 
-  async #withTimeout<Result>(handlerResult: Promise<Result>, controller: AbortController): Promise<Result> {
+  async #withTimeout<Result>(handlerResult: Promise<Result>, attempt: Attempt): Promise<Result> {
     const timeoutMs = this.#timeoutMs;
     if (timeoutMs === null) return handlerResult;
     const timerController = new AbortController();
-    const timeoutPromise = this.#queue.context.clock.sleep(timeoutMs, timerController.signal).then(() => {
+    const timeoutPromise = attempt.elapse(timeoutMs, timerController.signal).then(() => {
       if (timerController.signal.aborted) return handlerResult;
       const text = `The job did not finish within ${timeoutMs} ms, so this attempt has failed. If it needs longer, raise the option timeout of work.`;
       const error = new ClientError('Timeout', 'unknown', text);
-      controller.abort(error);
+      attempt.controller.abort(error);
       throw error;
     });
     try {
