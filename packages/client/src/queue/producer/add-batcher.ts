@@ -25,10 +25,10 @@ const SINGLE_JOB_ERRORS: readonly ErrorCode[] = ['TooLarge', 'PermissionDenied',
 const MAX_BATCHES_IN_FLIGHT = 2;
 const MAX_BATCH_JOBS = 250;
 const MAX_SCANNED_ADDS = 1_000;
-/** The rest of a transaction's limit of 128 operations is reserved for nested operations. */
-const MAX_BATCH_CONDITIONS = 88;
-/** Besides its dedup key, an id has conditions on its payloads and its results. */
-const FURTHER_CONDITIONS_PER_ID = 2;
+/** Half of a transaction's limit of 128 operations. The other half is reserved for nested operations. */
+const MAX_BATCH_CONDITIONS = 64;
+/** The limit of those conditions together with the nested ones of one group, which has two for each id (`add-units.ts`). */
+const MAX_PATH_CONDITIONS = 84;
 /** A batch of replacements takes several requests. It holds no other adds, and only jobs of one queue. */
 const MAX_REPLACEMENTS_IN_FLIGHT = 16;
 const MAX_BATCH_REPLACEMENTS = 20;
@@ -184,7 +184,8 @@ export class AddBatcher {
     const conditionKeys = new Set<string | null>([null]);
     const batch: PendingAdd[] = [];
     let bytes = 0;
-    let idCount = 0;
+    const idCountsByGroup = new Map<string | null, number>();
+    let maxIdCount = 0;
     let scannedCount = 0;
     for (const add of this.#waiting) {
       if (scannedCount++ === MAX_SCANNED_ADDS) break;
@@ -197,11 +198,14 @@ export class AddBatcher {
       }
       blockedKeys.add(job.idKey);
       conditionKeys.add(job.keys.root).add(job.idKey).add(groupKey);
-      if (job.idKey !== null) idCount++;
+      const idCount = (idCountsByGroup.get(groupKey) ?? 0) + Number(job.idKey !== null);
+      if (groupKey !== null) idCountsByGroup.set(groupKey, idCount);
+      maxIdCount = Math.max(maxIdCount, idCount);
       bytes += job.json.length + 8 * (job.id.length + (job.key?.length ?? 0) + job.keys.root.length);
       const isFull =
         batch.length === (call.replace ? MAX_BATCH_REPLACEMENTS : MAX_BATCH_JOBS) ||
-        conditionKeys.size + FURTHER_CONDITIONS_PER_ID * idCount > MAX_BATCH_CONDITIONS ||
+        conditionKeys.size > MAX_BATCH_CONDITIONS ||
+        conditionKeys.size + 2 * maxIdCount > MAX_PATH_CONDITIONS ||
         bytes > MAX_BATCH_BYTES;
       if (isFull && batch.length > 0) break;
       batch.push(add);
@@ -258,10 +262,9 @@ export class AddBatcher {
       for (const [index, isNew] of results.entries()) batch[index]?.resolve(isNew);
       return batch.slice(results.length);
     }
-    const duplicateIdKeys = await this.#producer.commit(jobs, signal);
-    const hasEnded = ({ job }: PendingAdd): boolean => duplicateIdKeys?.has(job.idKey ?? '') ?? true;
-    for (const { resolve } of batch.filter(hasEnded)) resolve(duplicateIdKeys === null);
-    return batch.filter((add) => !hasEnded(add));
+    const ended = await this.#producer.commit(jobs, signal);
+    for (const { job, resolve } of batch) if (ended.has(job)) resolve(ended.get(job) === true);
+    return batch.filter(({ job }) => !ended.has(job));
   }
 }
 

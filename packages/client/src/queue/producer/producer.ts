@@ -8,17 +8,11 @@ import { createCallScope } from '../call-scope.ts';
 import { OUTCOME_UNKNOWN_ADVICE, SMALL_PAYLOAD_BYTES } from '../layout/entries.ts';
 import { type QueuedJob, storeJobs } from '../layout/new-jobs.ts';
 import { parseDueMs, type SortKeyGenerator } from '../layout/sort-keys.ts';
-import { isEmpty, packOperations, when } from '../layout/transactions.ts';
+import { packOperations, when } from '../layout/transactions.ts';
 import { migrateOldJobs } from '../migrations/old-jobs.ts';
 import { OldKeys } from '../migrations/old-keys.ts';
-import {
-  deleteIfUnchanged,
-  ID_LIFETIME_MS,
-  isExpiredId,
-  listIdHolders,
-  readIdHolders,
-  sweepIdsSometimes,
-} from './id-expiry.ts';
+import { type AddUnit, storeUnit, toUnits } from './add-units.ts';
+import { deleteIfUnchanged, ID_LIFETIME_MS, isExpiredId, readIdHolders, sweepIdsSometimes } from './id-expiry.ts';
 import { SharedLease } from './shared-lease.ts';
 
 const MINUTE_MS = 60_000;
@@ -39,6 +33,9 @@ export interface Replacement {
   readonly conditions: readonly Condition[];
   readonly operations: readonly Operation[];
 }
+
+/** Whether each job is new. */
+type EndedAdds = ReadonlyMap<AddRequest, boolean>;
 
 export class Producer {
   readonly #context: RecipeContext;
@@ -127,14 +124,10 @@ export class Producer {
   }
 
   /**
-   * Resolves with null if all jobs were added. Otherwise no job was added, and the result holds the dedup keys of
-   * the ids that are taken. Retries are idempotent, because a marker key shows whether this transaction already committed (Q1).
+   * Resolves with the jobs whose add has ended, and whether each is new. The others were not added, and must be committed
+   * again. Retries are idempotent, because a marker key shows whether this transaction already committed (Q1).
    */
-  async commit(
-    batch: readonly AddRequest[],
-    signal: AbortSignal,
-    replacement?: Replacement,
-  ): Promise<ReadonlySet<string> | null> {
+  async commit(batch: readonly AddRequest[], signal: AbortSignal, replacement?: Replacement): Promise<EndedAdds> {
     for (const { keys, idKey } of batch) sweepIdsSometimes(this.#context, keys, idKey);
     let mayHaveBeenAdded = false;
     const recordAndRethrow = (error: unknown): never => {
@@ -158,51 +151,49 @@ export class Producer {
     signal: AbortSignal,
     recordAndRethrow: (error: unknown) => never,
     replacement?: Replacement,
-  ): Promise<ReadonlySet<string> | null> {
+  ): Promise<EndedAdds> {
     const [first] = batch as readonly [AddRequest];
     // A dedup key cannot serve as the marker, because `cancel` or `discard` may delete it before a delayed attempt arrives.
     const markerKey = `${first.keys.requestDedup}${this.#sortKeys.nextSuffix()}`;
-    const jobsWithIds = replacement === undefined ? batch.filter(({ idKey }) => idKey !== null) : [];
-    const guardKeys = [...new Set([markerKey, ...jobsWithIds.flatMap(({ idKey }) => idKey ?? [])])];
-    const conditions = [
-      ...guardKeys.map((name) => key(name).isAbsent()),
-      ...jobsWithIds.flatMap(listIdHolders).map(isEmpty),
-      ...(replacement?.conditions ?? []),
+    const idKeys = replacement === undefined ? batch.flatMap(({ idKey }) => idKey ?? []) : [];
+    const guardKeys = [...new Set([markerKey, ...idKeys])];
+    const conditions = [...guardKeys.map((name) => key(name).isAbsent()), ...(replacement?.conditions ?? [])];
+    const units = idKeys.length > 0 ? toUnits(batch, markerKey) : [{ jobs: batch, skipKey: null }];
+    const failure = [
+      ...guardKeys.map((name) => get(name)),
+      ...(idKeys.length > 0 ? [get({ prefix: `${markerKey}/` })] : []),
     ];
     // A job must not overtake those of its group that are still in an old layout (Q5).
     const groups = Map.groupBy(batch, ({ keys, key }) => key && `${keys.root}${key}`).values();
     let guards = [...groups].flatMap(([job]) => (job?.key ? new OldKeys(job.keys).hasNoBacklog(job.key) : []));
     for (;;) {
-      const operations = [...storeJobs(this.#sortKeys, batch), ...(replacement?.operations ?? [])];
+      const idLease = batch.some(({ idKey }) => idKey !== null) ? await this.#idLease.get(signal) : undefined;
+      const markerLease = await this.#markerLease.get(signal);
+      const operations = units.flatMap((unit) => storeUnit(this.#sortKeys, unit, { idLease, markerLease }));
+      operations.push(...(replacement?.operations ?? []));
       // This branch never runs. It makes the members reject a job that they would not accept as a dead letter.
       if (batch.some(({ json }) => json.length >= SMALL_PAYLOAD_BYTES))
         operations.push(when([], [], [put(`${markerKey}/`, DEAD_LETTER_RESERVE)]));
-      if (batch.some(({ idKey }) => idKey !== null)) {
-        const lease = await this.#idLease.get(signal);
-        for (const { idKey, sortKey } of batch) if (idKey !== null) operations.push(put(idKey, sortKey, { lease }));
-      }
-      operations.push(put(markerKey, first.sortKey, { lease: await this.#markerLease.get(signal) }));
+      operations.push(put(markerKey, first.sortKey, { lease: markerLease }));
       // Keep the last operation, which is a put, at the top level. etcd checks its quota only if a transaction has a
       // top-level put.
       const success = [...packOperations(operations.slice(0, -1)), ...operations.slice(-1)];
       const allConditions = [...conditions, ...guards];
       try {
         const { succeeded, read } = await retryUntilAnswered(this.#context, signal, (limits) =>
-          this.#context.store
-            .txn(
-              allConditions,
-              success,
-              guardKeys.map((name) => get(name)),
-              limits,
-            )
-            .catch(recordAndRethrow),
+          this.#context.store.txn(allConditions, success, failure, limits).catch(recordAndRethrow),
         );
-        if (succeeded || read[0]?.entries[0]?.text === first.sortKey) return null;
-        const idEntries = read.flatMap(({ entries }) => entries);
-        const duplicateIdKeys = await this.#findDuplicates(jobsWithIds, idEntries, signal);
-        if (duplicateIdKeys === null) continue;
-        if (duplicateIdKeys.size > 0) return duplicateIdKeys;
-        if (replacement !== undefined && guards.length === 0) return duplicateIdKeys;
+        const entries = read.flatMap((result) => result.entries);
+        if (succeeded || read[0]?.entries[0]?.text === first.sortKey)
+          return await this.#settleUnits(units, entries, signal);
+        const expiredIds = entries.filter((entry) => isExpiredId(entry, this.#context.clock));
+        if (expiredIds.length > 0) {
+          await this.#deleteExpired(expiredIds, signal);
+          continue;
+        }
+        const duplicates = batch.filter(({ idKey }) => entries.some((entry) => entry.key === idKey));
+        if (duplicates.length > 0 || (replacement !== undefined && guards.length === 0))
+          return new Map(duplicates.map((job) => [job, false]));
         await this.#migrate(batch, signal);
         guards = [];
       } catch (error) {
@@ -213,21 +204,32 @@ export class Producer {
     }
   }
 
-  /** Resolves with the dedup keys of the ids that are taken, or with null if it has deleted keys that had expired. */
-  async #findDuplicates(
-    jobs: readonly AddRequest[],
-    idEntries: readonly Entry[],
+  /** Finds out which jobs of the skipped units are duplicates. `skipEntries` has the skip key of each such unit. */
+  async #settleUnits(
+    units: readonly AddUnit[],
+    skipEntries: readonly Entry[],
     signal: AbortSignal,
-  ): Promise<ReadonlySet<string> | null> {
+  ): Promise<EndedAdds> {
+    const isSkipped = ({ skipKey }: AddUnit): boolean => skipEntries.some((entry) => entry.key === skipKey);
+    const ended = new Map(
+      units.flatMap((unit) => (isSkipped(unit) ? [] : unit.jobs.map((job) => [job, true as boolean]))),
+    );
+    const skippedJobs = units.filter(isSkipped).flatMap(({ jobs }) => jobs.filter(({ idKey }) => idKey !== null));
+    try {
+      const { taken, expired } = await readIdHolders(this.#context, signal, skippedJobs);
+      for (const job of taken) ended.set(job, false);
+      await this.#deleteExpired(expired, signal);
+    } catch (error) {
+      // The jobs that were added must not fail with the others, which meet this error again.
+      if (ended.size === 0) throw error;
+    }
+    return ended;
+  }
+
+  async #deleteExpired(entries: readonly Entry[], signal: AbortSignal): Promise<void> {
     const context = this.#context;
-    const { taken, expired } =
-      idEntries.length > 0
-        ? { taken: null, expired: idEntries.filter((entry) => isExpiredId(entry, context.clock)) }
-        : await readIdHolders(context, signal, jobs);
-    if (expired.length === 0)
-      return new Set(taken?.flatMap(({ idKey }) => idKey ?? []) ?? idEntries.map(({ key }) => key));
-    await retryUntilAnswered(context, signal, (limits) => deleteIfUnchanged(context.store, expired, limits));
-    return null;
+    if (entries.length > 0)
+      await retryUntilAnswered(context, signal, (limits) => deleteIfUnchanged(context.store, entries, limits));
   }
 
   /** Migrates the queues of those jobs that have a group. */

@@ -73,14 +73,12 @@ export async function replaceJobs(
       conditions: taken.flatMap(({ conditions }) => conditions),
       operations: taken.flatMap(({ operations }) => operations),
     };
-    if (
-      (await producer.commit(
-        taken.map(({ job }) => job),
-        signal,
-        replacement,
-      )) === null
-    )
-      return taken.map(({ isNew }) => isNew);
+    const ended = await producer.commit(
+      taken.map(({ job }) => job),
+      signal,
+      replacement,
+    );
+    if (ended.size > 0) return taken.map(({ isNew }) => isNew);
   }
 }
 
