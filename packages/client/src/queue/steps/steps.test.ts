@@ -180,3 +180,21 @@ test.each(['step', 'transact'] as const)(
     expect(winners).toEqual(['courier', 'courier']);
   },
 );
+
+test('a race keeps its winner if its branches await `report` first (Q14)', async () => {
+  const world = startVirtualStore();
+  const winners: unknown[] = [];
+  world.client.minLatencyMs = 5;
+  const handler = async (job: Job<unknown>) => {
+    const ask = (name: string, ms: number, reportCount: number) => async () => {
+      for (let count = 0; count < reportCount; count++) await job.report(name);
+      return job.step(name, () => world.clock.sleep(ms).then(() => name));
+    };
+    const branches = [ask('slow', 1_000, 1)(), ask('fast', 0, 2)()];
+    winners.push(await Promise.race(branches));
+    await Promise.all(branches);
+    if (job.attempt === 1) throw new Error('once');
+  };
+  await runJob(handler, {}, world);
+  expect(winners).toEqual(['fast', 'fast']);
+});

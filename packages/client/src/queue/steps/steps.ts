@@ -111,6 +111,10 @@ export class Steps implements WaitOwner {
     return this.#failure === null && !this.#signal.aborted && !this.log.isJobDone;
   }
 
+  hasCalled(name: string): boolean {
+    return this.#usedNames.has(name);
+  }
+
   onWaitFailed(error: unknown): void {
     if (!this.#attempt.hasEnded) this.#fail('', error);
     else this.#order.expectNoMore();

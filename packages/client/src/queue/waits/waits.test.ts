@@ -349,3 +349,10 @@ test('a handler may postpone its job beside an open wait', async () => {
   });
   expect(await queue.get('A')).toMatchObject({ state: 'delayed', attempt: 0 });
 });
+
+test('a job with a result may be copied and logged', async () => {
+  const { queue, work } = start();
+  await queue.add(0, { id: 'A', keepResult: '1h' });
+  await work(({ value: _, held: __, ...rest }) => JSON.stringify(rest).length > 0);
+  expect(await queue.result('A')).toBe(true);
+});

@@ -36,6 +36,8 @@ export class Attempt {
   /** Null stands for a handler that still waits. */
   readonly #end = Promise.withResolvers<PromiseSettledResult<unknown> | null>();
   #hasEndedEarly = false;
+  /** The reports that the handler has not waited for. Later ones follow them. */
+  #replayedReports: Promise<void> | null = null;
 
   constructor(queue: QueueScope, job: ClaimedJob) {
     const { heldKey } = job.claimList.registration;
@@ -158,14 +160,14 @@ export class Attempt {
     );
   }
 
-  /** For a job with a result, the operation throws when it is used. A getter that throws would fail a copy of the job. */
+  /** For a job with a result, the operation throws when it is used. It must not when the job is copied or logged. */
   #buildDone(): Operation {
     if (!hasResult(this.job.payload)) return del(this.job.storedPayload.key);
     const refuse = (): never => {
       const problem = 'job.done would end this job without its result, which its parent or keepResult needs';
       throw this.failFinally(misuseError(`${problem}. Write in job.transact instead, and return.`));
     };
-    return Object.defineProperty({ operation: true } as const, 'type', { get: refuse, enumerable: true });
+    return Object.defineProperty({ operation: true } as const, 'type', { get: refuse });
   }
 
   #toDueMs(duration: Parameters<typeof toDelayMs>[0], subject: string): number {
@@ -173,10 +175,19 @@ export class Attempt {
     return Math.ceil(toDelayMs(duration, clock, subject) + clock.wallMs());
   }
 
+  /** A replay does not wait for the write, because any I/O would let another step win a race (Q14 in SPEC.md). */
   async #report(progress: unknown): Promise<void> {
+    const json = toJson(progress, true);
+    const written = this.#replayedReports?.then(() => this.#writeProgress(json)) ?? this.#writeProgress(json);
+    const isReplaying = this.job.payload.workflow?.steps.some(({ name }) => this.steps?.hasCalled(name) !== true);
+    if (!isReplaying) return written;
+    this.#replayedReports = written.catch(() => undefined);
+  }
+
+  async #writeProgress(json: string): Promise<void> {
     const { context } = this.queue;
     const { claimList, position } = this.job;
-    const write = put(progressKey(claimList.key, position), toJson(progress, true));
+    const write = put(progressKey(claimList.key, position), json);
     const { signal } = claimList.registration.heldKey;
     try {
       await retryUntilAnswered(context, signal, (limits) =>
