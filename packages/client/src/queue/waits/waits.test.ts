@@ -356,3 +356,20 @@ test('a job with a result may be copied and logged', async () => {
   await work(({ value: _, held: __, ...rest }) => JSON.stringify(rest).length > 0);
   expect(await queue.result('A')).toBe(true);
 });
+
+test("a child whose worker may not write into its parent's queue is dead-lettered, and the worker lives on (Q10)", async () => {
+  const { queue, children, work, client } = start();
+  await queue.add(0, { id: 'A' });
+  await work(fanOut(children, 1));
+  await children.add('plain');
+  const propose = client.propose.bind(client);
+  const toText = (_key: string, part: unknown) =>
+    part instanceof Uint8Array ? new TextDecoder().decode(part) : typeof part === 'bigint' ? '' : part;
+  const denial = Object.assign(new Error('permission denied'), { code: 'PermissionDenied', outcome: 'notApplied' });
+  client.propose = (request, limits) =>
+    JSON.stringify(request, toText).includes('"queues/a/') ? Promise.reject(denial) : propose(request, limits);
+  const runs: unknown[] = [];
+  await work(({ value }) => void runs.push(value), {}, 'b');
+  expect(runs).toEqual(['plain']);
+  expect(await children.failed()).toMatchObject([{ error: expect.stringContaining('under queues/a/') }]);
+});

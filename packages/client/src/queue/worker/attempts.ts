@@ -19,6 +19,7 @@ import type { Failure } from '../layout/dead-letters.ts';
 import { countAttempts, forgiveAttempts, type JobEntry, waitingSinceMs, withSortKey } from '../layout/entries.ts';
 import { hasBegunSteps } from '../layout/payloads.ts';
 import type { Suspension } from '../waits/open-waits.ts';
+import { ParentAccess } from '../waits/parent-access.ts';
 import { Attempt } from './attempt.ts';
 import { complete, REMOVE } from './completion.ts';
 import type { ClaimedJob, Outcome } from './rounds.ts';
@@ -35,6 +36,7 @@ export class AttemptRunner<T> {
   readonly #timeoutMs: number | null;
   readonly #retryCallback: WorkOptions['retry'];
   readonly #onEnd: WorkOptions<T>['onEnd'];
+  readonly #parentAccess: ParentAccess;
   readonly #runningAttempts = new Set<Attempt>();
 
   constructor(
@@ -43,6 +45,7 @@ export class AttemptRunner<T> {
     { attempts = DEFAULT_ATTEMPTS, timeout, retry, onEnd }: WorkOptions<T>,
   ) {
     this.#queue = queue;
+    this.#parentAccess = new ParentAccess(queue.context, queue.keys.name);
     this.#handler = handler;
     this.#maxAttempts = attempts;
     this.#timeoutMs = timeout === undefined ? null : toMilliseconds(timeout, 'The option timeout of work');
@@ -75,12 +78,22 @@ export class AttemptRunner<T> {
     // The rescuer reads no payload, so it has charged a lost attempt without knowing whether that stored a step.
     const entry = forgiveAttempts({ ...claimedJob.entry, waitTypes: undefined }, payload.attemptsBeforeStep);
     const job = { ...claimedJob, entry };
+    const parentQueue = payload.workflow?.parent?.queue;
+    const refusal =
+      parentQueue === undefined || this.#parentAccess.isKnownWritable(parentQueue)
+        ? null
+        : await this.#parentAccess.findRefusal(parentQueue, claimList.registration.heldKey.signal);
+    if (parentQueue !== undefined && claimList.registration.isLost) return this.#release(job, null);
     const isReplaced = claimList.registration.registryHasKey(
       replacementNoticeKey(this.#queue.keys, claimList.key, position),
     );
     if ((isReplaced && !hasBegunSteps(payload)) || this.#isCancelled(job)) return REMOVE;
     const startedAt = new Moment(this.#queue.context.clock);
     const usedCount = countAttempts(entry);
+    if (refusal !== null) {
+      this.#reportAttemptEnd(job, usedCount, startedAt, 'failed', refusal);
+      return { ...this.#deadLetter(job, { attempts: usedCount, error: refusal.message }), skipsParent: true };
+    }
     if ((entry.attempt ?? 0) >= this.#maxAttempts) {
       const error = describeExhaustion(job);
       this.#reportAttemptEnd(job, usedCount, startedAt, 'failed', error);

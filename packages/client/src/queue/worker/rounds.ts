@@ -73,6 +73,8 @@ export type Outcome = (
 ) & {
   /** Returns a smaller outcome, for members that reject this one as too large. */
   readonly shrink?: () => Outcome;
+  /** Set for a dead letter that the worker may not report to the job's parent. */
+  readonly skipsParent?: true;
   /** Commit with the ack. */
   readonly operations?: readonly Operation[];
   /** The approximate size of the dead letter or the result. */
@@ -253,7 +255,7 @@ export class RoundWriter {
     const results = await readAtomically(context, signal, reads);
     const usedKeys = new Set<string>();
     const conditions: Condition[] = [];
-    const operations = deadLetters.flatMap(({ id, claim, failure }, index) => {
+    const operations = deadLetters.flatMap(({ id, claim, failure, skipsParent }, index) => {
       const stored = results[2 * index + 1]?.entries[0];
       if (stored === undefined) return [];
       const name = deadLetterKey(keys, id);
@@ -266,7 +268,7 @@ export class RoundWriter {
       const addOrder = hasGeneratedId ? undefined : findAddOrder(payload, parseOriginalSortKey(claim.entry.job));
       return [
         put(isFirst ? name : `${name}#${sortKeys.nextSuffix()}`, formatDeadLetter({ ...payload, addOrder }, failure)),
-        ...reportDeadLetter(this.#scope, payload),
+        ...(skipsParent ? [] : reportDeadLetter(this.#scope, payload)),
       ];
     });
     return { conditions, operations };
