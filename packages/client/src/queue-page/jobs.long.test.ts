@@ -140,7 +140,7 @@ test('pages through more failed jobs with one id than fit on a page', async (con
 
 test('a search shows every job with that id', async (context) => {
   const store = await addFailedJobs(context, ['a']);
-  await store.put('queues/mail/failed/a#2', JSON.stringify({ value: 'second' }));
+  await store.put('queues/mail/failed/a#2', JSON.stringify({ value: 'second', failedMs: Date.now() + 1 }));
   await store.queue('mail').add('third', { id: 'a', replace: true });
   const send = await serve(queuePage(store, allowAll));
   expect(visibleText(await send('?queue=mail&job=a'))).toMatch(/third.*second.*bounced/);

@@ -14,11 +14,11 @@ import type {
 } from '../../store/types.ts';
 import { toDelayMs } from '../arguments.ts';
 import { type CallScope, createCallScope } from '../call-scope.ts';
-import { buildDeadLetterReads } from '../layout/dead-letters.ts';
+import { buildDeadLetterReads, findDeadLetterOrder } from '../layout/dead-letters.ts';
 import { type JobEntry, waitingSinceMs } from '../layout/entries.ts';
 import { formatHandle, parseJobReference } from '../layout/handles.ts';
 import { PRIORITIES, type QueueKeys, toPriorityIndex } from '../layout/keys.ts';
-import { compareNewestFirst, findAddOrder, hasBegunSteps, type JobRecord } from '../layout/payloads.ts';
+import { compareNewestFirst, hasBegunSteps, type JobRecord } from '../layout/payloads.ts';
 import { type KeptResult, parseResults, resultPrefix } from '../layout/results.ts';
 import { isNeverDue, parseDueMs, type SortKeyGenerator } from '../layout/sort-keys.ts';
 import { packOperations } from '../layout/transactions.ts';
@@ -132,7 +132,7 @@ export class QueueControl<T, Result = unknown>
     const failedJobs = failed.map((job): DatedJob<T, Result> => {
       const { attempts = 0, ...described } = this.#describeFailed(job);
       const inspected = { ...described, ...describe(job), priority: job.priority, attempt: attempts };
-      return { addOrder: findAddOrder(job), job: { ...inspected, state: 'failed' } };
+      return { addOrder: findDeadLetterOrder(job), job: { ...inspected, state: 'failed' } };
     });
     const completedJobs = parseResults(results, id, context.clock.wallMs()).map((kept) => {
       return { addOrder: kept.addOrder, job: this.#describeCompleted(kept) };

@@ -2,7 +2,8 @@
 import { get, type Operation } from '../../store/operations.ts';
 import type { Entry } from '../../store/types.ts';
 import type { QueueKeys } from './keys.ts';
-import { formatRecord, type JobRecord, parseRecord } from './payloads.ts';
+import { findAddOrder, formatRecord, type JobRecord, parseRecord } from './payloads.ts';
+import { formatTime } from './sort-keys.ts';
 
 export interface Failure {
   readonly error: string;
@@ -35,4 +36,9 @@ export function formatDeadLetter(job: JobRecord, failure: Failure): string {
 
 export function parseDeadLetter(stored: Entry): FailedJob {
   return { error: '', ...parseRecord<FailedJob>(stored) };
+}
+
+/** A dead letter of the previous release is dated by its failure. */
+export function findDeadLetterOrder(job: FailedJob): string {
+  return findAddOrder(job, formatTime(job.failedMs ?? 0));
 }

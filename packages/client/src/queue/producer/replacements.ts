@@ -4,7 +4,7 @@ import { del, get } from '../../store/operations.ts';
 import type { Entry } from '../../store/types.ts';
 import { createCallScope } from '../call-scope.ts';
 import { type FoundJobs, JobLookup, MAX_REMOVALS_PER_TXN, mergeRemovals } from '../control/lookup.ts';
-import { buildDeadLetterReads, parseDeadLetter } from '../layout/dead-letters.ts';
+import { buildDeadLetterReads, findDeadLetterOrder, parseDeadLetter } from '../layout/dead-letters.ts';
 import { findAddOrder, hasBegunSteps } from '../layout/payloads.ts';
 import { resultPrefix } from '../layout/results.ts';
 import type { SortKeyGenerator } from '../layout/sort-keys.ts';
@@ -89,10 +89,11 @@ function placeAfterSurvivors(
   deadLetters: readonly Entry[],
 ): AddRequest {
   const views = [...waiting.filter(({ view }) => hasBegunSteps(view)), ...running].map(({ view }) => view);
-  const [last = ''] = [...views, ...deadLetters.map(parseDeadLetter)]
-    .map((each) => findAddOrder(each))
-    .sort()
-    .reverse();
+  const orders = [
+    ...views.map((view) => findAddOrder(view)),
+    ...deadLetters.map(parseDeadLetter).map(findDeadLetterOrder),
+  ];
+  const last = orders.sort().at(-1) ?? '';
   return last < job.sortKey ? job : { ...job, addOrder: `${last}+` };
 }
 

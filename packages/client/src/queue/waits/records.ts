@@ -3,17 +3,10 @@ import { type RecipeContext, retryUntilAnswered } from '../../recipes/shared/con
 import { get, type Operation } from '../../store/operations.ts';
 import type { Entry, RangeResult } from '../../store/types.ts';
 import { unlessAborted } from '../../support/deadline.ts';
-import { buildDeadLetterReads } from '../layout/dead-letters.ts';
+import { buildDeadLetterReads, findDeadLetterOrder, parseDeadLetter } from '../layout/dead-letters.ts';
 import { encodeName, parseOriginalSortKey } from '../layout/entries.ts';
 import type { QueueKeys } from '../layout/keys.ts';
-import {
-  compareNewestFirst,
-  createWorkflow,
-  findAddOrder,
-  parsePayload,
-  parseRecord,
-  type Workflow,
-} from '../layout/payloads.ts';
+import { compareNewestFirst, createWorkflow, findAddOrder, parsePayload, type Workflow } from '../layout/payloads.ts';
 import { type KeptResult, parseResults, resultPrefix } from '../layout/results.ts';
 import type { SortKeyGenerator } from '../layout/sort-keys.ts';
 import { chunk, MAX_READS, readInBatches } from '../layout/transactions.ts';
@@ -103,9 +96,9 @@ function parseRecords({ context, keys, sortKeys }: Scope, id: string, read: read
     return payload.id === id ? [{ stored, path, workflow, addOrder: findAddOrder(payload, workflow.origin) }] : [];
   });
   const failed = deadLetters.flat().map((stored): UnfinishedJob => {
-    const record = parseRecord(stored);
+    const record = parseDeadLetter(stored);
     const { workflow = createWorkflow(sortKeys.create(0)) } = record;
-    return { stored, path: null, workflow, addOrder: findAddOrder(record) };
+    return { stored, path: null, workflow, addOrder: findDeadLetterOrder(record) };
   });
   const unfinished = [...live, ...failed].sort(compareNewestFirst);
   const [kept] = parseResults(results, id, context.clock.wallMs());
