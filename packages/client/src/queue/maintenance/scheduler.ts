@@ -12,10 +12,11 @@ import { parseEntry, putEntry } from '../layout/entries.ts';
 import { joinGroup, MAX_GROUP_CONCURRENCY, type WakeUp } from '../layout/groups.ts';
 import { parseObject } from '../layout/payloads.ts';
 import { deleteExpiredResult } from '../layout/results.ts';
-import { extractSortKey, parseDueMs } from '../layout/sort-keys.ts';
+import { extractSortKey, formatTime, parseDueMs } from '../layout/sort-keys.ts';
 import { chunk, isUnchanged, packOperations } from '../layout/transactions.ts';
 import { buildChecks } from '../waits/checks.ts';
 import { Admission } from '../worker/admission.ts';
+import type { QueueScope } from '../worker/worker.ts';
 import { startMaintenanceTask, type WorkerScope, watchPuts } from './maintenance-task.ts';
 import { findJobsToExpedite, groupToJoin } from './overdue.ts';
 
@@ -27,6 +28,7 @@ const MAX_PROMOTIONS = 64;
 const MAX_WAKE_UPS = 40;
 const MAX_CHECKS = 64;
 const MAX_EXPIRIES = 64;
+const UNREGISTERED_EXPIRY_MS = 5_000;
 /** How far ahead each read looks for due jobs. An idle scheduler also polls at this interval. */
 const LOOKAHEAD_MS = 60_000;
 /**
@@ -50,6 +52,25 @@ export function startScheduler(scope: WorkerScope, revision: number | null): voi
 /** Does one step for a worker that runs no scheduler. A failure is ignored, because the caller repeats it regularly. */
 export async function pollScheduler(scope: WorkerScope): Promise<void> {
   await new Scheduler(scope).step().catch(() => undefined);
+}
+
+/**
+ * Deletes expired results until `signal` aborts. It is for a worker that cannot register, as in a store that such results
+ * have filled. A failure is ignored, because the registration reports it.
+ */
+export async function expireResults({ context, keys }: QueueScope, signal: AbortSignal): Promise<void> {
+  const { store, clock } = context;
+  const deleteBatch = async (): Promise<boolean> => {
+    const span = { from: keys.expiries, to: `${keys.expiries}${formatTime(clock.wallMs())}` };
+    const { entries, more } = await store.range(span, { limit: MAX_EXPIRIES, order: 'ascending', signal });
+    const deletions = entries.flatMap((expiry) => [del(expiry.key), deleteExpiredResult(keys, expiry)]);
+    if (deletions.length > 0) await store.txn([], deletions, [], { signal });
+    return more;
+  };
+  for (let hasMore = false; ; hasMore = await deleteBatch().catch(() => false)) {
+    if (!hasMore) await clock.sleep(UNREGISTERED_EXPIRY_MS, signal, true);
+    if (signal.aborted) return;
+  }
 }
 
 class Scheduler {

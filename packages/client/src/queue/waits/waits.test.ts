@@ -373,3 +373,17 @@ test("a child whose worker may not write into its parent's queue is dead-lettere
   expect(runs).toEqual(['plain']);
   expect(await children.failed()).toMatchObject([{ error: expect.stringContaining('under queues/a/') }]);
 });
+
+test('a worker that cannot register in a full store still deletes the expired results', async () => {
+  const { queue, work, clock, client, listKeys } = start();
+  await queue.addAll(Array.from({ length: 100 }, (_, value) => ({ value, keepResult: '1m' })));
+  await work(() => 'result');
+  await clock.sleep(HOUR);
+  const propose = client.propose.bind(client);
+  const refusal = Object.assign(new Error('no space'), { code: 'NoSpace', outcome: 'notApplied' });
+  client.propose = (request, limits) =>
+    request.type === 'leaseGrant' ? Promise.reject(refusal) : propose(request, limits);
+  void queue.work(() => undefined);
+  await clock.sleep(10 * SECOND);
+  expect(await listKeys()).toEqual([]);
+});

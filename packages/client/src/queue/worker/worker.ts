@@ -12,6 +12,7 @@ import type { QueueKeys } from '../layout/keys.ts';
 import type { SortKeyGenerator } from '../layout/sort-keys.ts';
 import type { WorkerScope } from '../maintenance/maintenance-task.ts';
 import { startRescuer } from '../maintenance/rescuer.ts';
+import { expireResults } from '../maintenance/scheduler.ts';
 import { migrateQueue, startMigrator } from '../migrations/worker-task.ts';
 import { Semaphore } from '../semaphore.ts';
 import { AttemptRunner } from './attempts.ts';
@@ -112,7 +113,11 @@ export class Worker<T> {
     const { signal } = this.#stopController;
     const semaphore = semaphoresByStore.get(context.store) ?? new Semaphore(MAX_REGISTERING);
     semaphoresByStore.set(context.store, semaphore);
-    return semaphore.run(signal, () => Registration.create(context, keys, this.#ttlMs, signal));
+    return semaphore.run(signal, () => {
+      const registered = new AbortController();
+      void expireResults(this.#queue, registered.signal);
+      return Registration.create(context, keys, this.#ttlMs, signal).finally(() => registered.abort(null));
+    });
   }
 
   async #serve(registration: Registration): Promise<void> {
