@@ -53,6 +53,8 @@ export class OpenWaits {
   /** Each wait has the function that tells its caller that it is finished. */
   readonly #open = new Map<Wait, () => void>();
   #isRunning = false;
+  /** A wait that is being stored may have ended before the open ones, so none finishes meanwhile. */
+  #storingCount = 0;
   /** Counts the starts and ends of steps. */
   #activityCount = 0;
   /** These two times are by the monotonic clock. */
@@ -74,8 +76,13 @@ export class OpenWaits {
 
   /** Resolves when the wait is stored. `finished` resolves when it is stored as a finished step, and never rejects. */
   async open(name: string, type: Wait['type'], describe: () => NewWait): Promise<{ finished: Promise<void> }> {
-    const stored = this.#owner.log.workflow.waits.find((each) => each.name === name);
-    const wait = stored ?? (await this.#store(name, type, describe()));
+    let wait = this.#owner.log.workflow.waits.find((each) => each.name === name);
+    this.#storingCount++;
+    try {
+      wait ??= await this.#store(name, type, describe());
+    } finally {
+      this.#storingCount--;
+    }
     if (wait.type !== type) throw misuseError(`"${name}" began as ${wait.type}, and is now ${type}. Use a new name.`);
     const finished = new Promise<void>((resolve) => this.#open.set(wait, resolve));
     if (!this.#isRunning) void this.#run();
@@ -137,7 +144,7 @@ export class OpenWaits {
       else if (!owner.isBusy && patienceMs <= 0) attempt.endEarly(this.#suspend());
       else {
         if (!owner.isBusy) this.#lingeringSinceMs ??= this.#activeMs;
-        const untilDueMs = owner.mayStore ? this.#dueMs() - this.#nowMs() : POLL_MS;
+        const untilDueMs = owner.mayStore && this.#storingCount === 0 ? this.#dueMs() - this.#nowMs() : POLL_MS;
         this.#alarm.scheduleIn(Math.min(POLL_MS, untilDueMs, owner.isBusy ? POLL_MS : patienceMs));
         await this.#alarm.wait();
       }
@@ -151,7 +158,7 @@ export class OpenWaits {
     const owner = this.#owner;
     const mayStore = (): boolean => owner.mayStore && !this.#attempt.hasEnded;
     const joined = mayStore() ? await this.#look() : [];
-    if (!mayStore()) return false;
+    if (!mayStore() || this.#storingCount > 0) return false;
     const ended = [...joined, ...[...this.#open.keys()].flatMap((wait) => this.#findEnd(wait) ?? [])];
     await Promise.all(ended.sort((a, b) => a.finishedMs - b.finishedMs).map((each) => this.#finish(each)));
     if (ended.length > 0 || owner.isBusy) return ended.length > 0;

@@ -387,3 +387,15 @@ test('a worker that cannot register in a full store still deletes the expired re
   await clock.sleep(10 * SECOND);
   expect(await listKeys()).toEqual([]);
 });
+
+test('a date that passed before a message came wins their race, even if no worker ran meanwhile', async () => {
+  const { queue, work, clock, client } = start();
+  await queue.add(0, { id: 'A', keepResult: '1h' });
+  await clock.sleep(2 * SECOND);
+  await queue.send('A', 'answer', 'late');
+  await clock.sleep(SECOND);
+  client.minLatencyMs = 20;
+  const deadline = new Date(START_WALL_MS + SECOND);
+  await work((job) => Promise.race([job.receive('answer'), job.sleep('deadline', deadline).then(() => 'expired')]));
+  expect(await queue.result('A')).toBe('expired');
+});

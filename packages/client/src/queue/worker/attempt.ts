@@ -10,7 +10,7 @@ import { type ClientError, misuseError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { checkOptions, refuseOptions } from '../../support/options.ts';
 import { makePrintable } from '../../support/printing.ts';
-import { toDelayMs } from '../arguments.ts';
+import { toDueMs } from '../arguments.ts';
 import { markerKey, progressKey } from '../layout/claims.ts';
 import { countAttempts, jobExists } from '../layout/entries.ts';
 import { StepLog } from '../steps/step-log.ts';
@@ -91,6 +91,7 @@ export class Attempt {
 
   #createHandle<T>(): Job<T> {
     const { claimList, entry, payload } = this.job;
+    const { clock } = this.queue.context;
     const { trackedSignal } = this;
     const buildHeld = () => this.#buildHeld();
     const buildDone = () => this.#buildDone();
@@ -122,13 +123,13 @@ export class Attempt {
       },
       sleep: (name, duration, options?: unknown) => {
         refuseOptions('job.sleep', options);
-        const describe = () => ({ dueMs: this.#toDueMs(duration, 'The duration of sleep') });
+        const describe = () => ({ dueMs: toDueMs(duration, clock, 'The duration of sleep') });
         return this.#getSteps().wait(name, 'sleep', describe) as Promise<never>;
       },
       receive: (name, options = {}) => {
         checkOptions('job.receive', options, ['timeout']);
         const { timeout } = options;
-        const describe = () => (timeout === undefined ? {} : { dueMs: this.#toDueMs(timeout, 'The timeout') });
+        const describe = () => (timeout === undefined ? {} : { dueMs: toDueMs(timeout, clock, 'The timeout') });
         return this.#getSteps().wait(name, 'receive', describe) as Promise<never>;
       },
       fanOut: (name, children, options?: unknown) => {
@@ -168,11 +169,6 @@ export class Attempt {
       throw this.failFinally(misuseError(`${problem}. Write in job.transact instead, and return.`));
     };
     return Object.defineProperty({ operation: true } as const, 'type', { get: refuse });
-  }
-
-  #toDueMs(duration: Parameters<typeof toDelayMs>[0], subject: string): number {
-    const { clock } = this.queue.context;
-    return Math.ceil(toDelayMs(duration, clock, subject) + clock.wallMs());
   }
 
   /** A replay does not wait for the write, because any I/O would let another step win a race (Q14 in SPEC.md). */
