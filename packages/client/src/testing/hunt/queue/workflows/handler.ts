@@ -50,7 +50,7 @@ export class FlowHandler {
     flow.firstCallsMs.set(name, Math.min(clock.wallMs(), flow.firstCallsMs.get(name) ?? Infinity));
     switch (action.type) {
       case 'step':
-        return job.step(name, async () => {
+        return job[action.isTransaction ? 'transact' : 'step'](name, async () => {
           await clock.sleep(action.ms);
           if (this.mayFail && simulation.shouldUse('failures', 0.3)) throw new Error('The step fails at random.');
           return simulation.random.between(0, 1_000_000);

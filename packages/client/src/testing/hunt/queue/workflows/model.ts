@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Invariant, Simulation, TraceSubject } from '../simulation.ts';
 
 export type Action =
-  | { readonly type: 'step'; readonly ms: number }
+  | { readonly type: 'step'; readonly ms: number; readonly isTransaction: boolean }
   | { readonly type: 'sleep'; readonly ms: number }
   | { readonly type: 'receive'; readonly timeoutMs: number | undefined }
   | { readonly type: 'fanOut'; readonly children: readonly ModelFlow[] };
@@ -46,7 +46,7 @@ export class ModelFlow implements TraceSubject {
         depth === 0 ? 'receive' : 'step',
         depth < 2 ? 'fanOut' : 'sleep',
       ]);
-      if (type === 'step') return { type, ms: random.pick([0, 20, 600]) };
+      if (type === 'step') return { type, ms: random.pick([0, 20, 600]), isTransaction: random.chance(0.4) };
       if (type === 'sleep') return { type, ms: random.pick([0, 300, 1_500]) };
       if (type === 'receive') return { type, timeoutMs: random.pick([undefined, 500, 2_000, LONG_TIMEOUT_MS]) };
       const length = random.between(0, 3 - depth);
