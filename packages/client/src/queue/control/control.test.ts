@@ -43,3 +43,11 @@ test('every call ends when its signal aborts', async () => {
   controller.abort();
   for (const result of await results) expect(result).toMatchObject({ reason: { code: 'Aborted' } });
 });
+
+test('retryAll requeues more jobs than fit a lowered request limit (Q10)', async () => {
+  const { store, server } = startVirtualStore();
+  const deadLetter = JSON.stringify({ error: 'no', value: 'x'.repeat(5_000) });
+  for (let id = 0; id < 30; id++) await store.put(`queues/a/failed/${id}`, deadLetter);
+  server.maxRequestBytes = 65_536;
+  expect(await store.queue('a').retryAll()).toBe(30);
+});

@@ -4,6 +4,7 @@ import { del, get, getWithLimits, type Operation } from '../../store/operations.
 import type { BulkOptions, Entry } from '../../store/types.ts';
 import { abortError } from '../../support/deadline.ts';
 import { toMilliseconds } from '../../support/duration.ts';
+import { BatchScale } from '../batch-scale.ts';
 import type { CallScope } from '../call-scope.ts';
 import { buildDeadLetterReads, deadLetterKey, type FailedJob, parseDeadLetter } from '../layout/dead-letters.ts';
 import { formatHandle, type Handle } from '../layout/handles.ts';
@@ -143,7 +144,10 @@ export class FailedJobs {
       if (jobs.some(({ key }) => key !== undefined)) await migrateOldJobs(this.#scope);
       operations.push(...storeJobs(this.#scope.sortKeys, jobs), ...jobs.flatMap(reportRetry));
     }
-    if ((await store.txn(conditions, packOperations(operations), [], { signal })).succeeded) return batch.length;
+    const commit = store.txn(conditions, packOperations(operations), [], { signal });
+    // After a conflict, or if the members' request limit is lower than the default, each job commits alone.
+    const result = await (batch.length > 1 ? new BatchScale().attempt(commit) : commit);
+    if (result?.succeeded === true) return batch.length;
     let changedCount = 0;
     for (const stored of await this.#readAgain(batch, signal))
       changedCount += await this.#commit(action, [stored], signal);
