@@ -9,7 +9,7 @@ import type { Change, Entry, RangeResult } from '../../store/types.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { FolderCursor, readPages } from '../layout/cursor.ts';
 import { type JobEntry, parseEntry } from '../layout/entries.ts';
-import { isGuarded, LANES, PRIORITIES, toGuardedLane, toPriority, toPriorityIndex } from '../layout/keys.ts';
+import { LANES, PRIORITIES, toGuardedLane, toPriorityIndex } from '../layout/keys.ts';
 import { extractSortKey, hashSortKey, ownerRank, parseTimestamp } from '../layout/sort-keys.ts';
 import type { WorkerScope } from '../maintenance/maintenance-task.ts';
 import type { AdmittedJob } from './admission.ts';
@@ -116,15 +116,16 @@ export class ReadyIndex {
     const sortedCandidates = [...this.#candidates.values(), ...admitted].sort((a, b) =>
       a.entry.sortKey < b.entry.sortKey ? -1 : 1,
     );
-    return PRIORITIES.slice(0, this.#firstIncompletePriority + 1).map((_, index) =>
-      sortedCandidates.filter(({ entry }) => toPriorityIndex(entry.priority) === index && !this.#mayOvertake(entry)),
-    );
-  }
-
-  /** Whether the other lane of the entry's priority may have older entries that were not read. */
-  #mayOvertake({ priority = 'normal', sortKey }: JobEntry): boolean {
-    const otherLane = isGuarded(priority) ? toPriority(priority) : toGuardedLane(toPriority(priority));
-    return sortKey > (this.#lanes[LANES.indexOf(otherLane)]?.pageEnd ?? sortKey);
+    return PRIORITIES.slice(0, this.#firstIncompletePriority + 1).map((priority) => {
+      const guardedLane = toGuardedLane(priority);
+      const [plainEnd, guardedEnd] = [priority, guardedLane].map((lane) => this.#lanes[LANES.indexOf(lane)]?.pageEnd);
+      // An entry must not overtake those of the priority's other lane that were not read.
+      return sortedCandidates.filter(({ entry: { priority: lane = 'normal', sortKey } }) =>
+        lane === priority
+          ? sortKey <= (guardedEnd ?? sortKey)
+          : lane === guardedLane && sortKey <= (plainEnd ?? sortKey),
+      );
+    });
   }
 
   /** The index of the highest priority that has unread entries, or one beyond all. */
