@@ -353,7 +353,7 @@ test('a handler may postpone its job beside an open wait', async () => {
 test('a job with a result may be copied and logged', async () => {
   const { queue, work } = start();
   await queue.add(0, { id: 'A', keepResult: '1h' });
-  await work(({ value: _, held: __, ...rest }) => JSON.stringify(rest).length > 0);
+  await work((job) => JSON.stringify({ ...job, held: undefined }).length > 0);
   expect(await queue.result('A')).toBe(true);
 });
 
