@@ -24,6 +24,7 @@ import {
   countAttempts,
   deleteJob,
   encodeName,
+  hasGeneratedId,
   type JobEntry,
   jobExists,
   parseEntry,
@@ -338,8 +339,7 @@ export class JobLookup {
    */
   #buildIdRelease(job: string, view: Pick<JobView, 'id' | 'handle' | 'workflow'>): Operation[] {
     const { id, handle } = view;
-    const hasGeneratedId = job.endsWith('/');
-    if (hasGeneratedId || hasBegunSteps(view)) return [];
+    if (hasGeneratedId(job) || hasBegunSteps(view)) return [];
     const idKey = `${this.#scope.keys.idDedup}${encodeURIComponent(id)}`;
     const { revision } = parseJobReference({ handle }) as Handle;
     const deleteUnlessNewer = when([compare(idKey, 'mod', 'less', revision + 1)], [del(idKey)]);

@@ -128,6 +128,10 @@ export function waitingSinceMs({ sortKey, joinedMs }: Pick<JobEntry, 'sortKey' |
   return joinedMs ?? parseTimestamp(sortKey);
 }
 
+export function hasGeneratedId(jobPath: string): boolean {
+  return jobPath.endsWith('/');
+}
+
 export function parseOriginalSortKey(jobPath: string): string {
   return extractSortKey(jobPath) || jobPath.slice(0, -1);
 }

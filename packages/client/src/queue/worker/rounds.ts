@@ -20,7 +20,14 @@ import {
   startedKey,
 } from '../layout/claims.ts';
 import { deadLetterKey, type Failure, formatDeadLetter } from '../layout/dead-letters.ts';
-import { deleteJob, deleteSuspensionMarks, type JobEntry, parseOriginalSortKey, putEntry } from '../layout/entries.ts';
+import {
+  deleteJob,
+  deleteSuspensionMarks,
+  hasGeneratedId,
+  type JobEntry,
+  parseOriginalSortKey,
+  putEntry,
+} from '../layout/entries.ts';
 import { releaseSlot, type WakeUp } from '../layout/groups.ts';
 import { findAddOrder, type Payload, parsePayload } from '../layout/payloads.ts';
 import { chunk, compare, isUnchanged, packOperations, readAtomically, when } from '../layout/transactions.ts';
@@ -263,9 +270,9 @@ export class RoundWriter {
       usedKeys.add(name);
       // A message may arrive up to the last moment (Q17).
       conditions.push(isUnchanged(stored.key, stored), ...(isFirst ? [key(name).isAbsent()] : []));
-      const payload = parsePayload(claim.entry.job, stored);
-      const hasGeneratedId = claim.entry.job.endsWith('/');
-      const addOrder = hasGeneratedId ? undefined : findAddOrder(payload, parseOriginalSortKey(claim.entry.job));
+      const { job } = claim.entry;
+      const payload = parsePayload(job, stored);
+      const addOrder = hasGeneratedId(job) ? undefined : findAddOrder(payload, parseOriginalSortKey(job));
       return [
         put(isFirst ? name : `${name}#${sortKeys.nextSuffix()}`, formatDeadLetter({ ...payload, addOrder }, failure)),
         ...(skipsParent ? [] : reportDeadLetter(this.#scope, payload)),
@@ -289,7 +296,7 @@ export class RoundWriter {
         if (registration.registryHasKey(cancellation)) operations.push(del(cancellation));
         const notice = replacementNoticeKey(keys, list.key, position);
         // The notice may still be on its way. That is likely only if the program chose the id.
-        if (!entry.job.endsWith('/') || registration.registryHasKey(notice)) operations.push(del(notice));
+        if (!hasGeneratedId(entry.job) || registration.registryHasKey(notice)) operations.push(del(notice));
         const needsMarker = outcome.type === 'requeue' || entry.group !== undefined;
         if (!completesList && needsMarker) operations.push(put(markerKey(list.key, position), ''));
         operations.push(...(outcome.operations ?? []));
