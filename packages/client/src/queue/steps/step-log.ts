@@ -44,6 +44,11 @@ export function withStep(workflow: Workflow, { startedMs, finishedMs, ...step }:
   return { ...workflow, steps: [...workflow.steps, { ...step, ...times }] };
 }
 
+/** Whether `save` failed for good, as when the workflow gets too long (`Misused`) or the request too large. */
+export function isUnstorableError(error: unknown): error is ClientError {
+  return error instanceof ClientError && ['Misused', 'TooLarge'].includes(error.code);
+}
+
 export class StepLog {
   /** Whether a transaction has committed `job.done`. */
   isJobDone = false;

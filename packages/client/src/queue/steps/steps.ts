@@ -6,7 +6,7 @@ import { toJson } from '../../recipes/shared/arguments.ts';
 import { errorText } from '../../recipes/shared/error-text.ts';
 import { findObserver } from '../../store/simulator.ts';
 import type { FinishedStep, StepContext, Transaction } from '../../store/types.ts';
-import { ClientError, misuseError } from '../../support/error.ts';
+import { misuseError } from '../../support/error.ts';
 import { checkFunction } from '../../support/options.ts';
 import { inStepSpan } from '../../telemetry/jobs.ts';
 import { checkStepName } from '../arguments.ts';
@@ -15,7 +15,7 @@ import { MAX_STEPS, type Wait } from '../layout/payloads.ts';
 import { Semaphore } from '../semaphore.ts';
 import { type NewWait, OpenWaits, type WaitOwner } from '../waits/open-waits.ts';
 import type { Attempt } from '../worker/attempt.ts';
-import { addStep, findStep, type StepLog } from './step-log.ts';
+import { addStep, findStep, isUnstorableError, type StepLog } from './step-log.ts';
 import { StepOrder } from './step-order.ts';
 
 interface StepCall {
@@ -67,7 +67,7 @@ export class Steps implements WaitOwner {
       try {
         await this.log.save(addStep(withJsonValue(step)));
       } catch (error) {
-        if (!(error instanceof ClientError) || !['Misused', 'TooLarge'].includes(error.code)) throw error;
+        if (!isUnstorableError(error)) throw error;
         const problem = `The step "${name}" has run, but its result cannot be stored, so \`retry\` runs it again`;
         throw this.#attempt.failFinally(misuseError(`${problem}. ${error.message}`));
       }

@@ -8,7 +8,7 @@ import { assertInvariant } from '../invariant.ts';
 import type { Message, Wait, Workflow } from '../layout/payloads.ts';
 import { parseDueMs } from '../layout/sort-keys.ts';
 import { compare, readInBatches, when } from '../layout/transactions.ts';
-import { type Change, findStep, type StepLog, withStep } from '../steps/step-log.ts';
+import { type Change, findStep, isUnstorableError, type StepLog, withStep } from '../steps/step-log.ts';
 import type { Attempt } from '../worker/attempt.ts';
 import { putCheck } from './endings.ts';
 import { countEndedChildren, joinPrefix, readJoin, tooLargeJoinError } from './joins.ts';
@@ -219,8 +219,8 @@ export class OpenWaits {
       return { workflow, operations: results && [del({ prefix: joinPrefix(queue.keys, before.origin, wait) })] };
     };
     await this.#owner.log.save(change).catch((error: unknown) => {
-      const isTooLarge = error instanceof ClientError && ['Misused', 'TooLarge'].includes(error.code);
-      throw isTooLarge && results !== undefined ? this.#attempt.failFinally(tooLargeJoinError(wait)) : error;
+      const isJoinTooLarge = isUnstorableError(error) && results !== undefined;
+      throw isJoinTooLarge ? this.#attempt.failFinally(tooLargeJoinError(wait)) : error;
     });
     findObserver()?.report(`ends ${wait.type} "${name}" of job ${job.payload.id}`);
     this.#open.get(wait)?.();
