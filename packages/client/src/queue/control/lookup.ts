@@ -25,6 +25,7 @@ import {
   deleteJob,
   encodeName,
   hasGeneratedId,
+  idPrefix,
   type JobEntry,
   jobExists,
   parseEntry,
@@ -204,7 +205,7 @@ export class JobLookup {
   async #readPayloads(ids: readonly string[]): Promise<StoredJob[]> {
     const { payloads, newSortKeys, errors } = this.#scope.keys;
     const reads = ids.flatMap((id) =>
-      [payloads, newSortKeys, errors].map((prefix) => get({ prefix: `${prefix}${encodeName(id)}/` })),
+      [payloads, newSortKeys, errors].map((prefix) => get({ prefix: idPrefix(prefix, id) })),
     );
     const byKey = new Map((await this.#readMigrated(reads)).flat().map((stored) => [stored.key, stored]));
     return [...byKey.values()]

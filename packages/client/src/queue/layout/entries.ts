@@ -88,6 +88,11 @@ export function encodeName(name: string): string {
   return `${encoded.slice(0, MAX_NAME_LENGTH)}#${(first >>> 0).toString(36)}.${(second >>> 0).toString(36)}`;
 }
 
+/** Narrows a prefix whose keys continue with a job's id, such as `keys.payloads`, to the jobs with this id. */
+export function idPrefix(prefix: string, id: string): string {
+  return `${prefix}${encodeName(id)}/`;
+}
+
 /** Returns the entry of a job that is not stored yet, and the operation that stores its payload. */
 export function createJob(
   keys: QueueKeys,

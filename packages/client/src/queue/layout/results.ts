@@ -1,7 +1,7 @@
 /** The stored form of a completed job that was added with `keepResult` (Q19 in SPEC.md). */
 import { del, type Operation, put } from '../../store/operations.ts';
 import type { Entry, FinishedStep } from '../../store/types.ts';
-import { encodeName } from './entries.ts';
+import { idPrefix } from './entries.ts';
 import type { QueueKeys } from './keys.ts';
 import { compareNewestFirst, parseObject, type StoredJobOptions } from './payloads.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
@@ -20,7 +20,7 @@ export interface KeptResult extends Pick<StoredJobOptions, 'key' | 'priority'> {
 }
 
 export function resultPrefix(keys: QueueKeys, id: string): string {
-  return `${keys.results}${encodeName(id)}/`;
+  return idPrefix(keys.results, id);
 }
 
 export function resultKey(keys: QueueKeys, id: string, origin: string): string {

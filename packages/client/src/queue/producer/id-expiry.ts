@@ -6,7 +6,7 @@ import type { RecipeContext } from '../../recipes/shared/context.ts';
 import { del, get, getWithLimits } from '../../store/operations.ts';
 import type { BasicStore, Entry, RequestOptions, Span } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
-import { encodeName } from '../layout/entries.ts';
+import { idPrefix } from '../layout/entries.ts';
 import { prefixEnd, type QueueKeys } from '../layout/keys.ts';
 import { isExpiredResult, resultPrefix } from '../layout/results.ts';
 import { parseTimestamp } from '../layout/sort-keys.ts';
@@ -28,7 +28,7 @@ export function isExpiredId({ text }: Entry, clock: Clock): boolean {
 
 /** Returns the spans that keep an id taken after its dedup key has expired: those of its payloads and its results. */
 export function listIdHolders({ keys, id }: { readonly keys: QueueKeys; readonly id: string }): Span[] {
-  return [{ prefix: `${keys.payloads}${encodeName(id)}/` }, { prefix: resultPrefix(keys, id) }];
+  return [{ prefix: idPrefix(keys.payloads, id) }, { prefix: resultPrefix(keys, id) }];
 }
 
 /** Reads what holds the ids of these jobs. `expired` has the results that no worker has deleted yet. */

@@ -4,7 +4,7 @@ import { get, type Operation } from '../../store/operations.ts';
 import type { Entry, RangeResult } from '../../store/types.ts';
 import { unlessAborted } from '../../support/deadline.ts';
 import { buildDeadLetterReads, findDeadLetterOrder, parseDeadLetter } from '../layout/dead-letters.ts';
-import { encodeName, parseOriginalSortKey } from '../layout/entries.ts';
+import { idPrefix, parseOriginalSortKey } from '../layout/entries.ts';
 import type { QueueKeys } from '../layout/keys.ts';
 import { compareNewestFirst, createWorkflow, findAddOrder, parsePayload, type Workflow } from '../layout/payloads.ts';
 import { type KeptResult, parseResults, resultPrefix } from '../layout/results.ts';
@@ -81,7 +81,7 @@ function createBatcher(store: RecipeContext['store'], keys: QueueKeys): RequestB
 
 function buildReads(keys: QueueKeys, id: string): Operation[] {
   return [
-    get({ prefix: `${keys.payloads}${encodeName(id)}/` }),
+    get({ prefix: idPrefix(keys.payloads, id) }),
     get({ prefix: resultPrefix(keys, id) }),
     ...buildDeadLetterReads(keys, id),
   ];
