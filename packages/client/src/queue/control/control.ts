@@ -2,7 +2,6 @@
 
 import { checkName } from '../../recipes/shared/arguments.ts';
 import type { RecipeContext } from '../../recipes/shared/context.ts';
-import { get } from '../../store/operations.ts';
 import type {
   AsJson,
   BulkOptions,
@@ -14,15 +13,16 @@ import type {
 } from '../../store/types.ts';
 import { toDelayMs } from '../arguments.ts';
 import { type CallScope, createCallScope } from '../call-scope.ts';
-import { buildDeadLetterReads, findDeadLetterOrder } from '../layout/dead-letters.ts';
+import { findDeadLetterOrder } from '../layout/dead-letters.ts';
 import { type JobEntry, waitingSinceMs } from '../layout/entries.ts';
 import { formatHandle, parseJobReference } from '../layout/handles.ts';
 import { PRIORITIES, type QueueKeys, toPriorityIndex } from '../layout/keys.ts';
 import { compareNewestFirst, hasBegunSteps, type JobRecord } from '../layout/payloads.ts';
-import { type KeptResult, parseResults, resultPrefix } from '../layout/results.ts';
+import { type KeptResult, parseResults } from '../layout/results.ts';
 import { isNeverDue, parseDueMs, type SortKeyGenerator } from '../layout/sort-keys.ts';
 import { packOperations } from '../layout/transactions.ts';
 import { migrateOldJobs } from '../migrations/old-jobs.ts';
+import { buildEndedJobReads } from '../waits/records.ts';
 import { countJobs, type QueueCounts } from './counts.ts';
 import { FailedJobs, type ListedFailedJob } from './failed-jobs.ts';
 import {
@@ -125,7 +125,7 @@ export class QueueControl<T, Result = unknown>
   /** Returns the failed jobs, and those whose result is kept. */
   async #inspectEnded(id: string): Promise<DatedJob<T, Result>[]> {
     const { context, keys } = this.#scope;
-    const reads = [get({ prefix: resultPrefix(keys, id) }), ...buildDeadLetterReads(keys, id)];
+    const reads = buildEndedJobReads(keys, id);
     const [results = [], ...deadLetters] = (await context.store.txn([], reads)).read.map(({ entries }) => entries);
     const failed = this.#failedJobs.parseAll(deadLetters.flat());
     const describe = await loadWorkflowDescriber(this.#scope, failed);

@@ -80,11 +80,12 @@ function createBatcher(store: RecipeContext['store'], keys: QueueKeys): RequestB
 }
 
 function buildReads(keys: QueueKeys, id: string): Operation[] {
-  return [
-    get({ prefix: idPrefix(keys.payloads, id) }),
-    get({ prefix: resultPrefix(keys, id) }),
-    ...buildDeadLetterReads(keys, id),
-  ];
+  return [get({ prefix: idPrefix(keys.payloads, id) }), ...buildEndedJobReads(keys, id)];
+}
+
+/** The first read returns the results of the jobs with this id, and the others their dead letters. */
+export function buildEndedJobReads(keys: QueueKeys, id: string): Operation[] {
+  return [get({ prefix: resultPrefix(keys, id) }), ...buildDeadLetterReads(keys, id)];
 }
 
 function parseRecords({ context, keys, sortKeys }: Scope, id: string, read: readonly RangeResult[]): JobRecords {
