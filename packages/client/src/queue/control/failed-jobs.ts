@@ -4,7 +4,7 @@ import { del, get, getWithLimits, type Operation } from '../../store/operations.
 import type { BulkOptions, Entry } from '../../store/types.ts';
 import { abortError } from '../../support/deadline.ts';
 import { toMilliseconds } from '../../support/duration.ts';
-import { BatchScale } from '../batch-scale.ts';
+import { ClientError } from '../../support/error.ts';
 import type { CallScope } from '../call-scope.ts';
 import { buildDeadLetterReads, deadLetterKey, type FailedJob, parseDeadLetter } from '../layout/dead-letters.ts';
 import { formatHandle, type Handle } from '../layout/handles.ts';
@@ -144,9 +144,11 @@ export class FailedJobs {
       if (jobs.some(({ key }) => key !== undefined)) await migrateOldJobs(this.#scope);
       operations.push(...storeJobs(this.#scope.sortKeys, jobs), ...jobs.flatMap(reportRetry));
     }
-    const commit = store.txn(conditions, packOperations(operations), [], { signal });
     // After a conflict, or if the members' request limit is lower than the default, each job commits alone.
-    const result = await (batch.length > 1 ? new BatchScale().attempt(commit) : commit);
+    const result = await store.txn(conditions, packOperations(operations), [], { signal }).catch((error: unknown) => {
+      if (batch.length > 1 && error instanceof ClientError && error.code === 'TooLarge') return null;
+      throw error;
+    });
     if (result?.succeeded === true) return batch.length;
     let changedCount = 0;
     for (const stored of await this.#readAgain(batch, signal))
