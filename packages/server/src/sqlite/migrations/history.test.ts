@@ -64,6 +64,17 @@ describe.each([
     expect([whole, empty, lagging].map(({ readLog }) => readLog())).toEqual(['a b', 's', 'a']);
   });
 
+  it('refuses a database that recorded a squash without one of its parts, once that part is named', async () => {
+    const squash = (options: MigrateOptions = {}) => list('s', { replaced: { a: 's', b: 's' }, ...options });
+    const { database, readLog } = open();
+    await database.start(list('a'));
+    await database.start(list('s', { replaced: { a: 's' } }));
+    await expect(database.start(squash())).rejects.toThrow(/replaces \["b"\].*Run their statements.*baseline: "s"/);
+    await database.start(squash({ baseline: 's' }));
+    await database.start(squash());
+    expect(readLog()).toBe('a');
+  });
+
   it('refuses a squash under the name of its first part if the other parts are lacking', async () => {
     const { database } = open();
     await database.start(list('a'));
@@ -126,6 +137,13 @@ describe.each([
     await expect(open().database.start(other, list('a'))).rejects.toThrow('Rename the newer one');
     await open().database.start(list('a'), list('a'));
   });
+});
+
+it('a database that has run a squash accepts a release that names more of its parts', async () => {
+  const { database, readLog } = open();
+  for (const replaced of [{ b: 's' }, { a: 's', b: 's' }])
+    await database.start(planMigrations(toSql('s'), { replaced }));
+  expect(readLog()).toBe('s');
 });
 
 it('nothing runs before late SQL that drops a table', async () => {
