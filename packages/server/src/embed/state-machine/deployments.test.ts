@@ -1,4 +1,5 @@
 /** Restarts with other code or other options. */
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
@@ -97,6 +98,28 @@ test('a stop is printed, unless the program watches for it', async () => {
     expect.stringMatching(/has stopped.*no price list/),
     expect.anything(),
   );
+});
+
+test('a skip that was not recorded is noticed between two results, even if those stay the same', async () => {
+  const options = { dataDirectory: temporaryDirectory() };
+  const startWith = (apply: (amount: number) => number, skipEntries: number[] = []) => {
+    const stateMachine = () => ({ apply, snapshot: () => 0, restore() {}, view: () => 0 });
+    return startReplicated({ ...options, stateMachine, skipEntries, logLevel: 'silent' });
+  };
+  const failing = (amount: number) => refuseTen(amount, {} as ApplyContext);
+  const first = await startWith(failing);
+  const { stopped } = first;
+  await first.propose(1, PATIENT);
+  await first.propose(10).catch(() => stopped);
+  const skipEntries = [Number(/entry (\d+)/.exec(`${await stopped}`)?.[1])];
+  const second = await startWith(failing, skipEntries);
+  await second.propose(2, PATIENT);
+  await second.close();
+  // A data directory of 0.9.0 lacks this file.
+  rmSync(join(options.dataDirectory, 'skipped-entries'));
+  const message = expect.stringMatching(new RegExp(`entry ${skipEntries} .*skipEntries`));
+  await expect(startWith((amount) => amount)).rejects.toMatchObject({ code: 'NotDeterministic', message });
+  await (await startWith((amount) => amount, skipEntries)).close();
 });
 
 test('skipEntries is required while the log holds the skipped command', async () => {
