@@ -16,7 +16,7 @@ interface Role {
 export interface Simulator {
   /**
    * Exposes the member's state to checks and to the options `always`, `settled` and `leads`. The function is called
-   * after every event. It must return plain JSON and have no side effects.
+   * after every event of the member. It must return plain JSON and have no side effects.
    */
   expose(state: () => unknown): void;
   /** Tells the faults whether this member leads and is ready. Checks do not see it. The function must have no side effects. */

@@ -35,6 +35,7 @@ export function nodes<State = unknown>(nodesOptions: NodesOptions<State>): Async
   return programs<Request, State>({
     ...options,
     onlyPromises: true,
+    sharesMemory: true,
     readable: (frame) => {
       const { type: _type, msg_id: _id, in_reply_to: _to, ...content }: Body = JSON.parse(text(frame));
       return content;
