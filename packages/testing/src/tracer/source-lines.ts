@@ -22,12 +22,14 @@ export interface StackInfo {
   readonly isOnSyncStack: boolean;
 }
 
-/** A stack frame: a line of the program, `foreign` for a package or Node, or `simulator`. */
-type Frame = SourceLine | 'foreign' | 'simulator';
+/** A stack frame outside the program: `foreign` for a package or Node, or `simulator`. */
+type LibraryFrame = 'foreign' | 'simulator';
+type Frame = SourceLine | LibraryFrame;
 
 export class SourceLines {
   readonly #locateError: (error: Error) => string | null;
   readonly #framesByPosition = new Map<string, Frame>();
+  readonly #kindsByFile = new Map<string, LibraryFrame | null>();
   readonly #linesByFile = new Map<string, readonly string[]>();
 
   /** `locateError` returns the `file:line` of the topmost stack frame that belongs to the program or its packages. */
@@ -35,28 +37,27 @@ export class SourceLines {
     this.#locateError = locateError;
   }
 
-  /** Inspects the current stack, including async frames. `callers` are appended as the outermost frames. */
+  /**
+   * Inspects the current stack, including async frames. `callers` are appended as the outermost frames. This runs twice
+   * for every promise, so it reads the position only of frames whose file may be the program's.
+   */
   captureStack(callers: readonly SourceLine[]): StackInfo {
-    const { stackTraceLimit } = Error;
-    const originalDescriptor = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace');
-    // Override `prepareStackTrace`, which programs and test runners may have replaced.
-    Error.prepareStackTrace = (_error, sites) => sites;
-    Error.stackTraceLimit = MAX_STACK_FRAMES;
-    const sites = new Error('here').stack as unknown as readonly NodeJS.CallSite[];
-    Error.stackTraceLimit = stackTraceLimit;
-    if (originalDescriptor === undefined) Reflect.deleteProperty(Error, 'prepareStackTrace');
-    else Object.defineProperty(Error, 'prepareStackTrace', originalDescriptor);
-    // While V8 is preparing another error's stack, it ignores the override, and `stack` is a string.
-    const callSites: readonly NodeJS.CallSite[] = Array.isArray(sites) ? sites : [];
-    const positions = callSites.map(
-      (site) => `${site.getFileName()}:${site.getLineNumber()}:${site.getColumnNumber()}`,
-    );
-    return this.#analyze(positions, callSites.filter((site) => !site.isAsync()).length, callers);
+    const frames: Frame[] = [];
+    let isOnSyncStack = false;
+    for (const site of captureCallSites()) {
+      const file = String(site.getFileName());
+      const frame =
+        this.#classifyFile(file) ?? this.#frameAt(`${file}:${site.getLineNumber()}:${site.getColumnNumber()}`);
+      isOnSyncStack ||= typeof frame === 'object' && !site.isAsync();
+      frames.push(frame);
+    }
+    return summarizeStack(frames, isOnSyncStack, callers);
   }
 
-  parseErrorStack({ stack }: Error): StackInfo {
-    const frames = String(stack).matchAll(/^ +at (?:async )?(?:.*? \()?(.+:\d+:\d+)\)?$/gm);
-    return this.#analyze([...frames].map(([, position = '']) => position));
+  /** Returns the program's own lines in the stack of an error. */
+  parseErrorStack({ stack }: Error): readonly SourceLine[] {
+    const matches = String(stack).matchAll(/^ +at (?:async )?(?:.*? \()?(.+:\d+:\d+)\)?$/gm);
+    return selectLines([...matches].map(([, position = '']) => this.#frameAt(position)));
   }
 
   /**
@@ -79,33 +80,33 @@ export class SourceLines {
     return match && others.length === 0 ? [match] : senderLines;
   }
 
-  #analyze(
-    positions: readonly string[],
-    syncFrameCount = positions.length,
-    callers: readonly SourceLine[] = [],
-  ): StackInfo {
-    const frames = positions.map((position) => this.#frameAt(position));
-    const programLines = [...frames.filter((frame) => typeof frame === 'object'), ...callers];
-    const lines = programLines.filter(
-      ({ file, line }, i) => programLines.findIndex((it) => it.file === file && it.line === line) === i,
-    );
-    const isOnSyncStack = frames.slice(0, syncFrameCount).some((frame) => typeof frame === 'object');
-    const isCalledByUserCode = isOnSyncStack && typeof frames.find((frame) => frame !== 'simulator') === 'object';
-    return { lines: lines.slice(0, MAX_REPORTED_FRAMES), isCalledByUserCode, isOnSyncStack };
+  /** Returns what all frames of a file are, or null if that depends on the position, as it does in a bundle. */
+  #classifyFile(file: string): LibraryFrame | null {
+    let kind = this.#kindsByFile.get(file);
+    if (kind !== undefined) return kind;
+    const position = `${file}:1:1`;
+    if (this.#locate(position) === null) kind = file.startsWith('node:') ? 'foreign' : 'simulator';
+    else kind = NODE_MODULES_PATTERN.test(file) || isLinkedPolder(position) ? 'foreign' : null;
+    this.#kindsByFile.set(file, kind);
+    return kind;
+  }
+
+  #locate(position: string): string | null {
+    return this.#locateError({ name: 'Error', message: '', stack: `Error\n    at ${position}` });
   }
 
   #frameAt(position: string): Frame {
     let frame = this.#framesByPosition.get(position);
     if (frame !== undefined) return frame;
-    const location = this.#locateError({ name: 'Error', message: '', stack: `Error\n    at ${position}` });
-    const [, file, line] = /^(.+):(\d+)$/.exec(location ?? '') ?? [];
-    if (file === undefined) frame = position.startsWith('node:') ? 'foreign' : 'simulator';
-    else
-      frame =
-        (NODE_MODULES_PATTERN.test(file) || isLinkedPolder(position) ? null : this.#readLine(file, Number(line))) ??
-        'foreign';
+    frame = this.#classifyFile(position.replace(/:\w+:\w+$/, '')) ?? this.#readFrame(position);
     this.#framesByPosition.set(position, frame);
     return frame;
+  }
+
+  #readFrame(position: string): Frame {
+    const [, file, line] = /^(.+):(\d+)$/.exec(this.#locate(position) ?? '') ?? [];
+    if (file === undefined) return 'simulator';
+    return (NODE_MODULES_PATTERN.test(file) ? null : this.#readLine(file, Number(line))) ?? 'foreign';
   }
 
   /** Returns null for code that is not in any file, such as compiler helpers. */
@@ -114,6 +115,33 @@ export class SourceLines {
     const candidateLines = this.#linesByFile.get(file)?.slice(line - 1, line - 1 + MAX_EXCERPT_LINES) ?? [];
     return candidateLines.length === 0 ? null : { file, line, code: extractCode(candidateLines) };
   }
+}
+
+function captureCallSites(): readonly NodeJS.CallSite[] {
+  const { stackTraceLimit } = Error;
+  const originalDescriptor = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace');
+  // Override `prepareStackTrace`, which programs and test runners may have replaced.
+  Error.prepareStackTrace = (_error, sites) => sites;
+  Error.stackTraceLimit = MAX_STACK_FRAMES;
+  const sites: unknown = new Error('here').stack;
+  Error.stackTraceLimit = stackTraceLimit;
+  if (originalDescriptor === undefined) Reflect.deleteProperty(Error, 'prepareStackTrace');
+  else Object.defineProperty(Error, 'prepareStackTrace', originalDescriptor);
+  // While V8 is preparing another error's stack, it ignores the override, and `stack` is a string.
+  return Array.isArray(sites) ? sites : [];
+}
+
+function summarizeStack(frames: readonly Frame[], isOnSyncStack: boolean, callers: readonly SourceLine[]): StackInfo {
+  const isCalledByUserCode = isOnSyncStack && typeof frames.find((frame) => frame !== 'simulator') === 'object';
+  return { lines: selectLines([...frames, ...callers]), isCalledByUserCode, isOnSyncStack };
+}
+
+/** Returns the innermost distinct lines of the program. */
+function selectLines(frames: readonly Frame[]): SourceLine[] {
+  const lines = frames.filter((frame) => typeof frame === 'object');
+  return lines
+    .filter(({ file, line }, i) => lines.findIndex((it) => it.file === file && it.line === line) === i)
+    .slice(0, MAX_REPORTED_FRAMES);
 }
 
 /**

@@ -58,6 +58,7 @@ interface PromiseInfo {
   readonly callers: readonly SourceLine[];
   /** The promise on which library code called `then` or `await`. Undefined if the user's code made that call. */
   readonly parent: PromiseInfo | undefined;
+  isResolved: boolean;
   settlingLines?: readonly SourceLine[];
 }
 
@@ -107,6 +108,8 @@ export class Tracer {
   readonly #statements = new Map<number, { readonly statement: string; readonly lines: readonly SourceLine[] }>();
   readonly #redisDecoder = new RespDecoder();
   readonly #promises = new WeakMap<object, PromiseInfo>();
+  /** The promise that the running reaction will resolve. */
+  #reaction: PromiseInfo | undefined;
   /** The source lines that the running promise reaction continues from, or null outside reactions. */
   #reactionLines: readonly SourceLine[] | null = null;
   #reactionCallers: readonly SourceLine[] = [];
@@ -140,17 +143,25 @@ export class Tracer {
           lines,
           callers,
           parent: isOnSyncStack ? undefined : this.#promises.get(parent),
+          isResolved: false,
         });
       },
       settled: (promise) => {
-        const [callSite, info] = [this.captureCallSite(), this.#promises.get(promise)];
-        if (info !== undefined && callSite?.isOnSyncStack === true) info.settlingLines = callSite.lines;
+        const info = this.#promises.get(promise);
+        // V8 itself resolves the promise of a reaction, after the handler has returned, so that stack is empty. Only
+        // a thenable resolves it a second time.
+        const isStackEmpty = info !== undefined && info === this.#reaction && !info.isResolved;
+        const callSite = isStackEmpty ? null : this.captureCallSite();
+        if (info === undefined) return;
+        info.isResolved = true;
+        if (callSite?.isOnSyncStack === true) info.settlingLines = callSite.lines;
         const response = this.#currentResponse;
-        if (info !== undefined && response !== null && callSite?.task === response.task && info.task !== response.task)
+        if (response !== null && this.#currentTask() === response.task && info.task !== response.task)
           response.waiter = info;
       },
       before: (promise) => {
         const info = this.#promises.get(promise);
+        this.#reaction = info;
         this.#reactionLines = info?.parent?.settlingLines ?? info?.lines ?? [];
         this.#reactionCallers = info?.callers ?? [];
       },
@@ -158,7 +169,12 @@ export class Tracer {
     }) as () => void;
   }
 
+  #currentTask(): Task {
+    return this.tasks.getStore() ?? this.#fallbackTask;
+  }
+
   #leaveReaction(): void {
+    this.#reaction = undefined;
     this.#reactionLines = null;
     this.#reactionCallers = [];
   }
@@ -209,12 +225,13 @@ export class Tracer {
   /** Returns the program's current call site, or null outside an event. */
   captureCallSite(): (CallSite & StackInfo) | null {
     if (this.#incarnation === null) return null;
-    const task = this.tasks.getStore() ?? this.#fallbackTask;
+    const task = this.#currentTask();
     const stack = this.#sourceLines.captureStack(this.#reactionCallers);
     if (stack.isOnSyncStack) task.lines = stack.lines;
     if (stack.isOnSyncStack && this.#reactionLines !== null) this.#reactionLines = stack.lines;
     const lines = [this.#reactionLines ?? [], stack.lines].find(({ length }) => length > 0) ?? task.lines;
-    return { ...stack, incarnation: this.#incarnation, task, lines };
+    const { isCalledByUserCode, isOnSyncStack } = stack;
+    return { incarnation: this.#incarnation, task, lines, isCalledByUserCode, isOnSyncStack };
   }
 
   /** Returns a function that reports actions at the program's current call site, or null outside an event. */
@@ -260,7 +277,7 @@ export class Tracer {
   /** Reports an uncaught error. */
   onThrown(error: unknown): void {
     const callSite = this.captureCallSite();
-    const lines = error instanceof Error ? this.#sourceLines.parseErrorStack(error).lines : [];
+    const lines = error instanceof Error ? this.#sourceLines.parseErrorStack(error) : [];
     const data = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
     if (callSite !== null) this.report(lines.length > 0 ? { ...callSite, lines } : callSite, { type: 'throw', data });
   }
