@@ -1,6 +1,13 @@
 /** Turns the trace of a violation into a minimal trace and a story (a readable report of the steps that caused it). */
-import type { ProtocolTypes, RunReport, Scenario, ShrinkProgress, Trace } from '@polder/core/simulation/internal';
-import { record, shrink } from './run.ts';
+import type {
+  ProtocolTypes,
+  RunReport,
+  Scenario,
+  ShrinkProgress,
+  ShrinkSearchOptions,
+  Trace,
+} from '@polder/core/simulation/internal';
+import { record, replay, shrinkWith } from './run.ts';
 import { narrateRun, type RunStory } from './story.ts';
 
 /** A violation with its story. */
@@ -25,6 +32,15 @@ export interface InvestigateOptions {
   readonly signal?: AbortSignal;
   /** Called with each smaller trace. */
   readonly onProgress?: (progress: ShrinkProgress) => void;
+  /** The report of the run that recorded or replayed the trace. It can save the first replay, which is the longest. */
+  readonly report?: RunReport;
+}
+
+/** Executes the runs of an investigation, on this thread or on others. */
+export interface ScenarioRunner extends Pick<ShrinkSearchOptions, 'onUpcoming' | 'onError'> {
+  readonly record: (seed: number) => Promise<RunReport>;
+  readonly replay: (trace: Trace) => Promise<RunReport>;
+  readonly narrate: (seed: number, trace?: Trace) => Promise<RunStory>;
 }
 
 /** Real time in milliseconds. Avoids `Date` and `performance`, which tests may mock. */
@@ -36,27 +52,42 @@ export function realTimeMs(): number {
  * Shrinks the trace of a violation, and returns the result with its story. If a candidate trace makes the scenario
  * throw, that candidate is skipped.
  */
-export async function investigate<Types extends ProtocolTypes>(
-  typedScenario: Scenario<Types>,
+export function investigate<Types extends ProtocolTypes>(
+  scenario: Scenario<Types>,
   trace: Trace,
-  { forMs = Number.POSITIVE_INFINITY, signal, onProgress }: InvestigateOptions = {},
+  options: InvestigateOptions = {},
 ): Promise<Finding> {
-  const scenario = typedScenario as unknown as Scenario<ProtocolTypes>;
+  const runner: ScenarioRunner = {
+    record: (seed) => record(scenario, seed),
+    replay: (candidate) => replay(scenario, candidate),
+    narrate: (seed, shrunk) => narrateRun(scenario, seed, shrunk),
+  };
+  return investigateWith(runner, trace, options);
+}
+
+/** Like `investigate`, but leaves the runs to `runner`. */
+export async function investigateWith(
+  runner: ScenarioRunner,
+  trace: Trace,
+  { forMs = Number.POSITIVE_INFINITY, signal, onProgress, report }: InvestigateOptions,
+): Promise<Finding> {
   const deadlineMs = realTimeMs() + forMs;
   try {
-    const { minimal, ...shrunk } = await shrink(scenario, trace, {
+    const { minimal, ...shrunk } = await shrinkWith(runner.replay, trace, {
+      ...(report && { report }),
       onProgress: (progress): undefined => {
         onProgress?.(progress);
       },
       isOver: () => realTimeMs() >= deadlineMs || signal?.aborted === true,
-      onError: () => {},
+      onUpcoming: (candidates) => runner.onUpcoming?.(candidates),
+      onError: (error) => runner.onError?.(error),
     });
-    const runStory = await narrateRun(scenario, shrunk.trace.seed, shrunk.trace);
+    const runStory = await runner.narrate(shrunk.trace.seed, shrunk.trace);
     return { ...shrunk, ...runStory, size: minimal ? 'minimal' : 'smaller' };
   } catch (error) {
     // Does not use `instanceof`, because the scenario's module may import another copy of @polder/core.
     if (!(error instanceof Error && 'code' in error && error.code === 'NothingToShrink')) throw error;
-    const report = await record(scenario, trace.seed);
-    return { trace, report, ...(await narrateRun(scenario, trace.seed)), runs: 1, size: 'whole' };
+    const recording = await runner.record(trace.seed);
+    return { trace, report: recording, ...(await runner.narrate(trace.seed)), runs: 1, size: 'whole' };
   }
 }

@@ -13,6 +13,7 @@ import {
   type Scenario,
   type ShrinkOptions,
   type ShrinkResult,
+  type ShrinkSearchOptions,
   type Spec,
   type Trace,
 } from '@polder/core/simulation/internal';
@@ -87,17 +88,26 @@ export async function replay<Types extends ProtocolTypes>(
 }
 
 /** Makes a failing trace as small as possible. Throws `NothingToShrink` if it no longer fails. */
-export async function shrink<Types extends ProtocolTypes>(
+export function shrink<Types extends ProtocolTypes>(
   scenario: Scenario<Types>,
   trace: Trace,
   options: ShrinkOptions = {},
+): Promise<ShrinkResult> {
+  return shrinkWith((candidate) => replay(scenario, candidate), trace, options);
+}
+
+/** Shrinks a trace, running each candidate with `replayCandidate`. */
+export async function shrinkWith(
+  replayCandidate: (candidate: Trace) => Promise<RunReport>,
+  trace: Trace,
+  options: ShrinkSearchOptions,
 ): Promise<ShrinkResult> {
   const search = createShrinkSearch(trace, options);
   let step = search.next();
   while (step.done !== true) {
     let report: RunReport;
     try {
-      report = await replay(scenario, step.value);
+      report = await replayCandidate(step.value);
     } catch (error) {
       step = search.throw(error);
       continue;

@@ -12,6 +12,7 @@ import {
   type ProtocolTypes,
   parseTrace,
   type Run,
+  type RunReport,
   reproducibleViolations,
   type Scenario,
   type StoryStep,
@@ -253,8 +254,8 @@ async function searchSeeds(settings: Settings, test: TestInfo): Promise<void> {
   if (violation !== undefined) {
     // Print the violation now, because the runner may time out during shrinking and report only the timeout.
     console.error(`${test.name}: ${formatHeadline(violation)}`);
-    const { trace } = await record(scenario, violation.seed);
-    throw createFailureError(await saveAndShrink(settings, test, trace as Trace), settings, test);
+    const finding = await saveAndShrink(settings, test, await record(scenario, violation.seed));
+    throw createFailureError(finding, settings, test);
   }
   if (report.violations.length > 0)
     throw new PolderError('RuleBroken', report.violations.map(formatHeadline).join('\n'));
@@ -301,9 +302,10 @@ async function reproduceSeed(settings: Settings, test: TestInfo, seed: number): 
   const { scenario } = settings;
   const savedTrace = await loadFailingTrace(scenario, getTracePath(settings, test, seed));
   if (savedTrace !== null) return investigate(scenario, savedTrace, { forMs: 0 });
-  const { trace, violation, skipReason } = await record(scenario, seed);
+  const report = await record(scenario, seed);
+  const { violation, skipReason } = report;
   if (skipReason !== undefined) throw new PolderError('NotSimulated', `Seed ${seed} has no verdict: ${skipReason}`);
-  return violation === null ? null : saveAndShrink(settings, test, trace as Trace);
+  return violation === null ? null : saveAndShrink(settings, test, report);
 }
 
 async function loadFailingTrace(scenario: Settings['scenario'], path: string): Promise<Trace | null> {
@@ -318,7 +320,8 @@ async function loadFailingTrace(scenario: Settings['scenario'], path: string): P
 }
 
 /** Saves the trace of a violation, and overwrites it with each smaller trace that shrinking finds. */
-async function saveAndShrink(settings: Settings, test: TestInfo, trace: Trace): Promise<Finding> {
+async function saveAndShrink(settings: Settings, test: TestInfo, report: RunReport): Promise<Finding> {
+  const trace = report.trace as Trace;
   const path = getTracePath(settings, test, trace.seed);
   let isWritable = true;
   const save = (best: Trace): void => {
@@ -333,6 +336,7 @@ async function saveAndShrink(settings: Settings, test: TestInfo, trace: Trace): 
   save(trace);
   const forMs = Math.min(settings.shrinkForMs, test.remainingMs() / 2);
   const finding = await investigate(settings.scenario, trace, {
+    report,
     forMs,
     signal: test.signal,
     onProgress: ({ best }) => save(best),

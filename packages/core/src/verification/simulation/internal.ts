@@ -14,7 +14,13 @@ export { EVENTS_PER_HASH, Run, type RunOptions } from './search/run.ts';
 export type { RunReport } from './search/run-state.ts';
 export { type ReplayOptions, Scenario, scenario, swarm } from './search/scenario.ts';
 export * from './search/search.ts';
-export { createShrinkSearch, type ShrinkOptions, type ShrinkProgress, type ShrinkResult } from './search/shrink.ts';
+export {
+  createShrinkSearch,
+  type ShrinkOptions,
+  type ShrinkProgress,
+  type ShrinkResult,
+  type ShrinkSearchOptions,
+} from './search/shrink.ts';
 export * from './search/spec.ts';
 export { formatTrace, parseTrace, type Trace } from './search/trace.ts';
 export * from './story/causal-slice.ts';

@@ -1,11 +1,13 @@
 /**
  * Shrinks a failing trace by delta debugging (Zeller and Hildebrandt, 2002). It removes frame overrides (the recorded
  * network faults of single frames), faults, operations and members, and then shortens the run. Each candidate is
- * replayed, and kept if it violates the same invariant as the original.
+ * replayed, and kept if it violates the same invariant as the original. If replays are expensive, the search starts
+ * with a few guesses at the result, because a small candidate is cheap even when it is rejected.
  */
 import { PolderError } from '../../../base/error.ts';
 import { defaultFaultBudget, FAULTS } from '../faults/index.ts';
 import type { RunReport } from './run-state.ts';
+import { generateGuesses, retargetCrash } from './shrink-guesses.ts';
 import { generateVariations, type ScriptStep, type Trace, type TracedFrame } from './trace.ts';
 
 /**
@@ -16,6 +18,12 @@ import { generateVariations, type ScriptStep, type Trace, type TracedFrame } fro
 const VARIATION_COUNTS = { perRemovedGroup: 8, lastQuarterOnly: 30 } as const;
 /** The event budget for all variations of one candidate. As a result, only short runs get many variations. */
 const MAX_VARIATION_EVENTS = 1_000;
+/** A run with this many events is expensive: a time limit allows dozens of its replays, not thousands. */
+const EXPENSIVE_RUN_EVENTS = 5_000;
+/** Shorter gaps between steps are not halved. */
+const MIN_GAP_US = 2_000;
+/** In an expensive run, neither are gaps below this fraction of the original run. */
+const MIN_EXPENSIVE_GAP_FRACTION = 1 / 16;
 
 /** Options of `Scenario.shrink`. */
 export interface ShrinkOptions {
@@ -27,6 +35,18 @@ export interface ShrinkOptions {
   readonly isOver?: () => boolean;
   /** Called when replaying a candidate throws. The candidate is then skipped. By default, the error is rethrown. */
   readonly onError?: (error: unknown) => void;
+  /** The report of the run that recorded or replayed the trace. It can save the first replay, which is the longest. */
+  readonly report?: RunReport;
+}
+
+/** Options of `createShrinkSearch`. */
+export interface ShrinkSearchOptions extends ShrinkOptions {
+  /**
+   * Called before a candidate is yielded, with that candidate and all that follow if each is rejected. The caller may
+   * replay them ahead of time. The search still takes their reports in order, so its result is the same. The list
+   * is valid until the search is resumed.
+   */
+  readonly onUpcoming?: (candidates: Iterable<Trace>) => void;
 }
 
 /** The size of the smallest trace so far, and how many candidates were tried. */
@@ -53,22 +73,29 @@ export interface ShrinkResult {
 }
 
 /**
- * A generator that yields traces to replay, starting with the original. The caller replays each trace however it likes
- * (asynchronously, or in another thread), and resumes the generator with the report. If a replay throws, pass the error
- * to the generator's `throw()`. `TraceDoesNotFit` skips the trace; any other error is rethrown.
+ * A generator that yields traces to replay. The caller replays each trace however it likes (asynchronously, or in
+ * another thread), and resumes the generator with the report. If a replay throws, pass the error to the
+ * generator's `throw()`. `TraceDoesNotFit` skips the trace; any other error is rethrown.
  */
 type ShrinkSearch<Result> = Generator<Trace, Result, RunReport>;
 
 /** Searches for a smaller trace. Throws `NothingToShrink` if the trace no longer fails with the current code. */
-export function* createShrinkSearch(trace: Trace, options: ShrinkOptions = {}): ShrinkSearch<ShrinkResult> {
+export function* createShrinkSearch(trace: Trace, options: ShrinkSearchOptions = {}): ShrinkSearch<ShrinkResult> {
+  const report = options.report?.violation ? options.report : yield* replayOriginal(trace);
+  const shrinker = new Shrinker(trace, report, options);
+  const isGuessed = yield* shrinker.guess();
+  // A replay can differ from the recording, so the given report does not prove that the trace fails.
+  if (!isGuessed && report === options.report) shrinker.accept(trace, yield* replayOriginal(trace));
+  return yield* shrinker.shrink();
+}
+
+function* replayOriginal(trace: Trace): ShrinkSearch<RunReport> {
   const report = yield trace;
-  if (report.violation === null) {
-    throw new PolderError(
-      'NothingToShrink',
-      'the trace no longer violates an invariant: the code has changed since it was recorded',
-    );
-  }
-  return yield* new Shrinker(trace, report, options).shrink();
+  if (report.violation !== null) return report;
+  throw new PolderError(
+    'NothingToShrink',
+    'the trace no longer violates an invariant: the code has changed since it was recorded',
+  );
 }
 
 /** Shrinks a trace synchronously, running each candidate with `replay`. */
@@ -88,37 +115,117 @@ export function shrink(replay: (trace: Trace) => RunReport, trace: Trace, option
   return step.value;
 }
 
+/**
+ * One way to make the best trace smaller. It lists its candidates as if each were rejected, and has no side effect, so
+ * the search can look ahead.
+ */
+type Pass = () => Iterable<Candidate>;
+
+interface Candidate {
+  readonly trace: Trace;
+  /** The passes that take the place of this candidate's pass if the candidate is accepted. */
+  readonly remainingPasses: readonly Pass[];
+}
+
+/** The items of a trace that a pass removes. */
+interface Reduction<Item> {
+  readonly getItems: () => readonly Item[];
+  readonly withItems: (items: readonly Item[]) => Trace;
+  readonly maxVariations: number;
+}
+
 class Shrinker {
-  readonly #options: ShrinkOptions;
+  readonly #options: ShrinkSearchOptions;
   readonly #violatedInvariant: string | undefined;
   readonly #originalTimeouts: ReadonlySet<string>;
+  readonly #isExpensive: boolean;
+  readonly #minGapUs: number;
+  /** The candidates that were replayed, as JSON. Only filled for expensive runs. */
+  readonly #triedKeys = new Set<string>();
   #bestTrace: Trace;
   #bestReport: RunReport;
   #runCount = 0;
   #isStopped = false;
 
-  constructor(trace: Trace, report: RunReport, options: ShrinkOptions) {
+  constructor(trace: Trace, report: RunReport, options: ShrinkSearchOptions) {
     this.#options = options;
     this.#violatedInvariant = report.violation?.rule;
     this.#originalTimeouts = new Set(report.unanswered);
+    this.#isExpensive = report.events >= EXPENSIVE_RUN_EVENTS;
+    this.#minGapUs = Math.max(MIN_GAP_US, this.#isExpensive ? report.simulatedUs * MIN_EXPENSIVE_GAP_FRACTION : 0);
     this.#bestReport = report;
     this.#bestTrace = toReplayedTrace(trace, report);
+    if (this.#isExpensive) this.#triedKeys.add(toCandidateKey(this.#bestTrace));
+  }
+
+  /** Tries the guesses for an expensive run. Returns whether one was accepted. */
+  *guess(): ShrinkSearch<boolean> {
+    const original = this.#bestTrace;
+    if (this.#isExpensive)
+      yield* this.#runPasses([() => toFinalCandidates(generateGuesses(original, this.#bestReport))]);
+    return this.#bestTrace !== original;
   }
 
   *shrink(): ShrinkSearch<ShrinkResult> {
-    yield* this.#completeTrace();
-    yield* this.#shortenTime();
+    yield* this.#runPasses([() => this.#completeTrace(), () => this.#shortenTime()]);
     let previousSize: string;
     do {
-      previousSize = sizeSignature(this.#bestTrace);
-      yield* this.#reduceFrames();
-      yield* this.#reduceScript('fault');
-      yield* this.#reduceScript('operation');
-      yield* this.#reduceMembers();
-      yield* this.#shortenTime();
-      yield* this.#shrinkGaps();
-    } while (sizeSignature(this.#bestTrace) !== previousSize && !this.#shouldStop);
+      previousSize = this.#sizeSignature();
+      yield* this.#runPasses([
+        () => this.#reduceFrames(),
+        () => this.#reduce(this.#createScriptReduction('fault')),
+        () => this.#keepLastOperations(),
+        () => this.#reduce(this.#createScriptReduction('operation')),
+        () => this.#reduceMembers(),
+        () => this.#shortenTime(),
+        () => this.#shrinkGaps(0),
+      ]);
+    } while (this.#sizeSignature() !== previousSize && !this.#shouldStop);
     return { trace: this.#bestTrace, report: this.#bestReport, runs: this.#runCount, minimal: !this.#shouldStop };
+  }
+
+  /** Makes a replayed trace the best one. */
+  accept(trace: Trace, report: RunReport): void {
+    this.#bestTrace = toReplayedTrace(trace, report);
+    this.#bestReport = report;
+  }
+
+  /** Changes when another round is worth its replays. For an expensive run, a shorter time alone is not. */
+  #sizeSignature(): string {
+    const { script, frames, members, troubleUs } = this.#bestTrace;
+    return [script.length, frames.length, members, this.#isExpensive ? 0 : troubleUs].join(' ');
+  }
+
+  *#runPasses(passes: readonly Pass[]): ShrinkSearch<void> {
+    let candidates = new LookaheadQueue(this.#listCandidates(passes));
+    for (let [next] = candidates; next !== undefined; [next] = candidates) {
+      this.#isStopped ||= this.#options.isOver?.() === true;
+      if (this.#shouldStop) return;
+      const upcoming = candidates;
+      this.#options.onUpcoming?.({
+        *[Symbol.iterator]() {
+          for (const { trace } of upcoming) yield trace;
+        },
+      });
+      const isAccepted = yield* this.#tryCandidate(next.trace);
+      if (isAccepted) candidates = new LookaheadQueue(this.#listCandidates(next.remainingPasses));
+      else candidates.shift();
+    }
+  }
+
+  /** Lists the candidates of several passes, without the repeats of an expensive run. */
+  *#listCandidates(passes: readonly Pass[]): Generator<Candidate, void> {
+    const listedKeys = new Set(this.#triedKeys);
+    for (const [index, pass] of passes.entries()) {
+      for (const { trace, remainingPasses } of pass()) {
+        if (this.#isExpensive) {
+          const key = toCandidateKey(trace);
+          if (listedKeys.has(key)) continue;
+          listedKeys.add(key);
+        }
+        yield { trace, remainingPasses: [...remainingPasses, ...passes.slice(index + 1)] };
+      }
+    }
   }
 
   get #shouldStop(): boolean {
@@ -136,9 +243,8 @@ class Shrinker {
 
   /** Runs a candidate. If it violates the same invariant, it becomes the best trace so far. */
   *#tryCandidate(candidate: Trace): ShrinkSearch<boolean> {
-    this.#isStopped ||= this.#options.isOver?.() === true;
-    if (this.#shouldStop) return false;
     this.#runCount++;
+    if (this.#isExpensive) this.#triedKeys.add(toCandidateKey(candidate));
     let report: RunReport;
     try {
       report = yield candidate;
@@ -149,8 +255,7 @@ class Shrinker {
       return false;
     }
     if (report.violation?.rule !== this.#violatedInvariant || this.#hasNewTimeout(report)) return false;
-    this.#bestTrace = toReplayedTrace(candidate, report);
-    this.#bestReport = report;
+    this.accept(candidate, report);
     const { script, frames } = this.#bestTrace;
     const countSteps = (kind: ScriptStep['do']): number => script.filter((step) => step.do === kind).length;
     const progress = {
@@ -165,132 +270,154 @@ class Shrinker {
   }
 
   /**
-   * Tries a candidate, and then variations of it with jittered timing. Removing an operation shifts the random numbers
-   * of all later operations. Without jitter, a timing-sensitive violation would seem to depend on many unrelated
-   * operations.
+   * Lists a trace, and then variations of it with jittered timing. Removing an operation shifts the random numbers of
+   * all later operations. Without jitter, a timing-sensitive violation would seem to depend on many unrelated
+   * operations. An armed crash hits whatever its member does next, and without the other operations, the work that it
+   * must hit may go to another member.
    */
-  *#tryWithJitter(candidate: Trace, maxVariations: number): ShrinkSearch<boolean> {
-    if (yield* this.#tryCandidate(candidate)) return true;
+  *#vary(trace: Trace, maxVariations: number): Generator<Trace, void> {
+    yield trace;
     const affordableVariations = Math.floor(MAX_VARIATION_EVENTS / Math.max(1, this.#bestReport.events));
-    for (const variation of generateVariations(candidate, Math.min(affordableVariations, maxVariations))) {
-      if (yield* this.#tryCandidate(variation)) return true;
-    }
-    return false;
+    yield* generateVariations(trace, Math.min(affordableVariations, maxVariations));
+    if (maxVariations > 0 && this.#isExpensive) yield* retargetCrash(trace);
   }
 
   /**
    * Extends the trace with the operations that ran after the fault phase, so that it no longer depends on the workload.
    * The trace of a liveness violation stays unchanged, because that violation appears only while clients keep sending.
    */
-  *#completeTrace(): ShrinkSearch<void> {
+  #completeTrace(): Iterable<Candidate> {
     const { trace } = this.#bestReport;
-    if (this.#bestTrace.complete !== true && trace !== null) yield* this.#tryCandidate(trace);
+    return toFinalCandidates(this.#bestTrace.complete !== true && trace !== null ? [trace] : []);
   }
 
-  *#reduceFrames(): ShrinkSearch<void> {
-    yield* this.#reduce(
-      () => this.#bestTrace.frames,
-      (frames: readonly TracedFrame[]) => ({ ...this.#bestTrace, frames }),
-    );
+  #reduceFrames(): Iterable<Candidate> {
+    return this.#reduce({
+      getItems: () => this.#bestTrace.frames,
+      withItems: (frames) => ({ ...this.#bestTrace, frames }),
+      maxVariations: 0,
+    });
   }
 
-  *#reduceScript(kind: ScriptStep['do']): ShrinkSearch<void> {
-    const getSteps = (): ScriptStep[] => this.#bestTrace.script.filter((step) => step.do === kind);
-    const withSteps = (stepsToKeep: readonly ScriptStep[]): Trace => {
-      const keptSteps = new Set(stepsToKeep);
-      return {
-        ...this.#bestTrace,
-        script: this.#bestTrace.script.filter((step) => step.do !== kind || keptSteps.has(step)),
-      };
+  #createScriptReduction(kind: ScriptStep['do']): Reduction<ScriptStep> {
+    return {
+      getItems: () => this.#bestTrace.script.filter((step) => step.do === kind),
+      withItems: (stepsToKeep) => {
+        const keptSteps = new Set(stepsToKeep);
+        const script = this.#bestTrace.script.filter((step) => step.do !== kind || keptSteps.has(step));
+        return { ...this.#bestTrace, script };
+      },
+      maxVariations: kind === 'fault' ? 0 : VARIATION_COUNTS.perRemovedGroup,
     };
-    if (kind === 'fault') return yield* this.#reduce(getSteps, withSteps);
-    const lastQuarter = getSteps().slice(-(getSteps().length >> 2));
-    if (lastQuarter.length > 1) yield* this.#tryWithJitter(withSteps(lastQuarter), VARIATION_COUNTS.lastQuarterOnly);
-    yield* this.#reduce(getSteps, withSteps, VARIATION_COUNTS.perRemovedGroup);
+  }
+
+  #keepLastOperations(): Iterable<Candidate> {
+    const { getItems, withItems } = this.#createScriptReduction('operation');
+    const lastQuarter = getItems().slice(-(getItems().length >> 2));
+    if (lastQuarter.length <= 1) return [];
+    return toFinalCandidates(this.#vary(withItems(lastQuarter), VARIATION_COUNTS.lastQuarterOnly));
+  }
+
+  /** Tries to remove all items, and then groups of them. */
+  *#reduce<Item>(reduction: Reduction<Item>): Iterable<Candidate> {
+    const { length } = reduction.getItems();
+    if (length === 0) return;
+    yield* toFinalCandidates([reduction.withItems([])]);
+    yield* this.#removeGroups(reduction, length >> 1, length);
   }
 
   /**
    * Tries to remove groups of items, from large groups to small ones. It starts at the end, because late items are the
    * least likely to matter.
    */
-  *#reduce<Item>(
-    getItems: () => readonly Item[],
-    withItems: (items: readonly Item[]) => Trace,
-    maxVariations = 0,
-  ): ShrinkSearch<void> {
-    if (getItems().length === 0 || (yield* this.#tryCandidate(withItems([])))) return;
-    for (let size = getItems().length >> 1; size >= 1; size = size >> 1) {
-      for (let end = getItems().length; end > 0 && !this.#shouldStop; end -= size) {
-        const currentItems = getItems();
-        const start = Math.max(0, end - size);
-        yield* this.#tryWithJitter(
-          withItems([...currentItems.slice(0, start), ...currentItems.slice(end)]),
-          maxVariations,
-        );
-      }
+  *#removeGroups<Item>(reduction: Reduction<Item>, size: number, firstEnd: number): Iterable<Candidate> {
+    if (size === 0) return;
+    const items = reduction.getItems();
+    for (let end = firstEnd; end > 0; end -= size) {
+      const start = Math.max(0, end - size);
+      const remainingPasses = [() => this.#removeGroups(reduction, size, start)];
+      for (const trace of this.#vary(reduction.withItems(items.toSpliced(start, end - start)), reduction.maxVariations))
+        yield { trace, remainingPasses };
     }
+    yield* this.#removeGroups(reduction, size >> 1, items.length);
   }
 
   /** Removes members, highest ID first, along with every step and frame that refers to them. */
-  *#reduceMembers(): ShrinkSearch<void> {
-    while (this.#bestTrace.members > 1) {
-      const removedId = this.#bestTrace.members;
-      const members = removedId - 1;
-      const script = this.#bestTrace.script
-        .map((step) => removeMember(step, removedId))
-        .filter((step) => step !== null);
-      const frames = this.#bestTrace.frames.filter((frame) => frame.from !== removedId && frame.to !== removedId);
-      // A smaller cluster tolerates less disk damage, and a violation beyond the fault budget proves nothing.
-      if (getDamagedMembers(script).size > defaultFaultBudget(members).damagedMembers) return;
-      if (!(yield* this.#tryCandidate({ ...this.#bestTrace, members, script, frames }))) return;
-    }
+  *#reduceMembers(): Iterable<Candidate> {
+    const removedId = this.#bestTrace.members;
+    const members = removedId - 1;
+    if (members < 1) return;
+    const script = this.#bestTrace.script.map((step) => removeMember(step, removedId)).filter((step) => step !== null);
+    const frames = this.#bestTrace.frames.filter((frame) => frame.from !== removedId && frame.to !== removedId);
+    // A smaller cluster tolerates less disk damage, and a violation beyond the fault budget proves nothing.
+    if (getDamagedMembers(script).size > defaultFaultBudget(members).damagedMembers) return;
+    yield { trace: { ...this.#bestTrace, members, script, frames }, remainingPasses: [() => this.#reduceMembers()] };
   }
 
   /** Removes everything after the violation, and shortens the fault phase (`troubleUs`) to what the script needs. */
-  *#shortenTime(): ShrinkSearch<void> {
+  #shortenTime(): Iterable<Candidate> {
     const { violation, script, troubleUs } = this.#bestTrace;
     const atUs = violation?.atUs ?? troubleUs;
     if (atUs < troubleUs) {
-      yield* this.#tryCandidate({
-        ...this.#bestTrace,
-        troubleUs: atUs + 1,
-        script: script.filter((step) => step.atUs <= atUs),
-      });
-      return;
+      const earlierSteps = script.filter((step) => step.atUs <= atUs);
+      return toFinalCandidates([{ ...this.#bestTrace, troubleUs: atUs + 1, script: earlierSteps }]);
     }
     const lastUs = Math.max(1, ...script.map((step) => step.atUs));
-    for (const shorterUs of [lastUs, lastUs + ((troubleUs - lastUs) >> 2), lastUs + ((troubleUs - lastUs) >> 1)]) {
-      if (
-        shorterUs < this.#bestTrace.troubleUs &&
-        (yield* this.#tryCandidate({ ...this.#bestTrace, troubleUs: shorterUs }))
-      )
-        return;
-    }
+    return toFinalCandidates(
+      [lastUs, lastUs + ((troubleUs - lastUs) >> 2), lastUs + ((troubleUs - lastUs) >> 1)]
+        .filter((shorterUs) => shorterUs < troubleUs)
+        .map((shorterUs) => ({ ...this.#bestTrace, troubleUs: shorterUs })),
+    );
   }
 
   /** Repeatedly halves the time between consecutive steps, as long as the trace still fails. */
-  *#shrinkGaps(): ShrinkSearch<void> {
-    for (let i = 0; i < this.#bestTrace.script.length && !this.#shouldStop; i++) {
-      for (;;) {
-        const { script, troubleUs } = this.#bestTrace;
-        const previousUs = script[i - 1]?.atUs ?? 0;
-        const gapUs = (script[i]?.atUs ?? 0) - previousUs;
-        if (gapUs < 2_000) break;
-        const shiftUs = gapUs >> 1;
-        const shiftedScript = script.map((step, j) => (j < i ? step : { ...step, atUs: step.atUs - shiftUs }));
-        const frames = this.#bestTrace.frames.map((frame) => shiftFrameEarlier(frame, previousUs + gapUs, shiftUs));
-        if (
-          !(yield* this.#tryCandidate({
-            ...this.#bestTrace,
-            script: shiftedScript,
-            frames,
-            troubleUs: troubleUs - shiftUs,
-          }))
-        )
-          break;
-      }
+  *#shrinkGaps(firstIndex: number): Iterable<Candidate> {
+    const { script, frames, troubleUs } = this.#bestTrace;
+    for (let i = firstIndex; i < script.length; i++) {
+      const previousUs = script[i - 1]?.atUs ?? 0;
+      const gapUs = (script[i]?.atUs ?? 0) - previousUs;
+      if (gapUs < this.#minGapUs) continue;
+      const shiftUs = gapUs >> 1;
+      const trace = {
+        ...this.#bestTrace,
+        script: script.map((step, j) => (j < i ? step : { ...step, atUs: step.atUs - shiftUs })),
+        frames: frames.map((frame) => shiftFrameEarlier(frame, previousUs + gapUs, shiftUs)),
+        troubleUs: troubleUs - shiftUs,
+      };
+      yield { trace, remainingPasses: [() => this.#shrinkGaps(i)] };
     }
   }
+}
+
+/** A queue that takes items from its source only when they are read. Iteration does not remove them. */
+class LookaheadQueue<Item> {
+  readonly #source: Iterator<Item, void>;
+  readonly #items: Item[] = [];
+
+  constructor(source: Iterator<Item, void>) {
+    this.#source = source;
+  }
+
+  shift(): void {
+    this.#items.shift();
+  }
+
+  *[Symbol.iterator](): Generator<Item, void> {
+    yield* this.#items;
+    for (let next = this.#source.next(); next.done !== true; next = this.#source.next()) {
+      this.#items.push(next.value);
+      yield next.value;
+    }
+  }
+}
+
+/** Returns candidates whose pass ends as soon as one of them is accepted. */
+function* toFinalCandidates(traces: Iterable<Trace>): Iterable<Candidate> {
+  for (const trace of traces) yield { trace, remainingPasses: [] };
+}
+
+function toCandidateKey({ script, frames, members, troubleUs, complete }: Trace): string {
+  return JSON.stringify([script, frames, members, troubleUs, complete]);
 }
 
 /** Returns the trace as it was actually replayed, for example without frames that were never sent. */
@@ -312,10 +439,6 @@ function getDamagedMembers(script: readonly ScriptStep[]): Set<number> {
     damagedMembers.add(step.fault.member);
   }
   return damagedMembers;
-}
-
-function sizeSignature({ script, frames, members, troubleUs }: Trace): string {
-  return [script.length, frames.length, members, troubleUs].join(' ');
 }
 
 /** Returns the step for a cluster without the member `removedId`, or null if nothing of the step is left. */
