@@ -12,7 +12,9 @@ import type { Terminal } from '../../terminal.ts';
 import { formatFrames } from '../picture.ts';
 import { ProgressLine } from '../progress-line.ts';
 import type { ScenarioSource } from '../scenarios.ts';
-import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
+import { investigateOnThreads } from '../threads/investigate.ts';
+import type { ThreadPool } from '../threads/thread-pool.ts';
+import { Interrupted, type WorkerThread } from '../threads/worker-thread.ts';
 import { buildReportPage } from './report-page.ts';
 
 export interface SavedFinding extends Omit<Finding, 'report' | 'size'> {
@@ -21,6 +23,13 @@ export interface SavedFinding extends Omit<Finding, 'report' | 'size'> {
   /** The report from replaying the trace, or null if the replay was interrupted or failed. */
   readonly report: RunReport | null;
   readonly size: Finding['size'] | 'interrupted';
+}
+
+/** The recorded run of a failing seed. */
+interface Recording {
+  readonly violation: FoundViolation;
+  readonly trace: Trace;
+  readonly report: RunReport;
 }
 
 export interface FindingsOptions {
@@ -46,7 +55,7 @@ export class Findings {
   /** The lowest failing seed so far, by rule. The key is '' unless `savesTracePerRule` is set. */
   readonly #lowestSeeds = new Map<string, number>();
   /** The saved traces, under the same keys as `#lowestSeeds`. */
-  readonly #savedTraces = new Map<string, { readonly violation: FoundViolation; readonly trace: Trace }>();
+  readonly #savedTraces = new Map<string, Recording>();
 
   constructor(options: FindingsOptions) {
     this.#options = options;
@@ -70,17 +79,16 @@ export class Findings {
     }
   }
 
-  async #recordTrace(violation: FoundViolation, thread: WorkerThread): Promise<void> {
+  async #recordTrace(violation: FoundViolation, thread: WorkerThread | ThreadPool): Promise<void> {
     const { seed } = violation;
     const groupKey = this.#groupKey(violation);
     const { source } = this.#options;
-    const trace = await this.#withThread(thread, (liveThread) =>
-      liveThread.run<'record'>({ type: 'record', source, seed }),
-    );
+    const report = await thread.run<'record'>({ type: 'record', source, seed });
+    const trace = report.violation === null ? null : report.trace;
     const previous = this.#savedTraces.get(groupKey);
     if (trace === null || (previous !== undefined && previous.violation.seed < seed)) return;
     this.#save(violation, trace);
-    this.#savedTraces.set(groupKey, { violation, trace });
+    this.#savedTraces.set(groupKey, { violation, trace, report });
     // Delete the superseded trace, so that the final set of files does not depend on the order in which threads find
     // failing seeds.
     if (previous !== undefined) rmSync(this.tracePath(previous.violation), { force: true });
@@ -90,31 +98,30 @@ export class Findings {
    * Shrinks the trace and explains it. If that is interrupted or fails, the result holds the smallest trace so far.
    * Returns null if interrupted before a trace was recorded, and `notReproduced` if the seed no longer fails.
    */
-  async explain(violation: FoundViolation, thread: WorkerThread): Promise<SavedFinding | 'notReproduced' | null> {
+  async explain(violation: FoundViolation, pool: ThreadPool): Promise<SavedFinding | 'notReproduced' | null> {
     const { terminal } = this.#options;
     const groupKey = this.#groupKey(violation);
     if (this.#savedTraces.get(groupKey)?.violation.seed !== violation.seed) {
       this.#savedTraces.delete(groupKey);
       try {
-        await this.#recordTrace(violation, thread);
+        await this.#recordTrace(violation, pool);
       } catch (error) {
         if (error instanceof Interrupted) return null;
         throw error;
       }
     }
-    const trace = this.#savedTraces.get(groupKey)?.trace ?? null;
-    if (trace === null) return 'notReproduced';
+    const recording = this.#savedTraces.get(groupKey);
+    if (recording === undefined) return 'notReproduced';
     const file = this.tracePath(violation);
     terminal.progress(
       `The run of seed ${violation.seed} is saved in ${file}. Shrinking it; Ctrl-C keeps the smallest so far.`,
     );
-    return { violation, file, ...(await this.#shrink(violation, trace, thread)) };
+    return { violation, file, ...(await this.#shrink(recording, pool)) };
   }
 
   async #shrink(
-    violation: FoundViolation,
-    original: Trace,
-    thread: WorkerThread,
+    { violation, trace: original, report }: Recording,
+    pool: ThreadPool,
   ): Promise<Omit<SavedFinding, 'violation' | 'file'>> {
     const { source, shrinkLimitMs, terminal, signal } = this.#options;
     let [trace, runs, progress] = [original, 0, ''];
@@ -124,12 +131,14 @@ export class Findings {
       // explains the smallest trace so far.
       for (const forMs of [shrinkLimitMs, 0]) {
         try {
-          const finding = await this.#withThread(thread, (liveThread) =>
-            liveThread.run<'shrink'>({ type: 'shrink', source, trace, forMs }, (update) => {
+          const finding = await investigateOnThreads(pool, source, trace, {
+            ...(trace === original && { report }),
+            forMs,
+            onProgress: (update) => {
               [trace, runs, progress] = [update.best, update.runs, formatShrinkProgress(update)];
               this.#save(violation, trace);
-            }),
-          );
+            },
+          });
           this.#save(violation, finding.trace);
           return { ...finding, runs: Math.max(runs, finding.runs) };
         } catch (error) {
@@ -144,13 +153,6 @@ export class Findings {
     } finally {
       progressLine.end();
     }
-  }
-
-  /** Runs `body` on `thread`, or on a new thread if `thread` has crashed or hung. */
-  #withThread<T>(thread: WorkerThread, body: (thread: WorkerThread) => Promise<T>): Promise<T> {
-    const { signal } = this.#options;
-    if (!thread.hasEnded || signal.aborted) return body(thread);
-    return withThreads(1, signal, ([newThread]) => body(newThread as WorkerThread));
   }
 
   #groupKey({ rule }: FoundViolation): string {

@@ -10,6 +10,7 @@ import type { Terminal } from '../../terminal.ts';
 import { ProgressLine } from '../progress-line.ts';
 import { resolveScenarioSource, type ScenarioFlags, type ScenarioSource, toScenarioFlags } from '../scenarios.ts';
 import type { Result } from '../threads/jobs.ts';
+import { ThreadPool } from '../threads/thread-pool.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
 import { Campaign } from './campaign.ts';
 import { Findings, firstPerRule, reportPath, type SavedFinding, writeReportPage } from './findings.ts';
@@ -118,11 +119,12 @@ class Hunt {
     else if (report.violations.length === 0) throw failure;
     else this.#terminal.progress(`The search stopped early: ${messageOf(failure)}`);
     const earlierFailingSeeds = new Set(earlierProgress.report.violations.map(({ seed }) => seed));
+    const pool = new ThreadPool(threads, this.#flags.threads ?? availableParallelism(), this.#signal);
     const findings = await this.#shrinkAndReport(
       this.#selectViolations(report, earlierFailingSeeds),
       earlierFailingSeeds,
-      firstThread as WorkerThread,
-    );
+      pool,
+    ).finally(() => pool.terminate());
     return {
       report,
       realSeconds: realMs / 1_000,
@@ -190,11 +192,11 @@ class Hunt {
   async #shrinkAndReport(
     violations: readonly FoundViolation[],
     earlierFailingSeeds: ReadonlySet<number>,
-    thread: WorkerThread,
+    pool: ThreadPool,
   ): Promise<SavedFinding[]> {
     const findings: SavedFinding[] = [];
     for (const violation of violations) {
-      const finding = await this.#findings.explain(violation, thread);
+      const finding = await this.#findings.explain(violation, pool);
       if (finding === 'notReproduced') this.#onNotReproduced(violation, earlierFailingSeeds.has(violation.seed));
       if (finding === null || finding === 'notReproduced') continue;
       findings.push(finding);

@@ -8,7 +8,6 @@ import { replayTrace } from './play.ts';
 const raft = generalRaft() as unknown as AnyScenario;
 const recordedRun = raft.record(4);
 const trace = parseTrace(formatTrace(recordedRun.trace as Trace));
-const ignore = (): void => {};
 
 test('a trace has a hash for every thousand events', () => {
   expect(trace.hashes.length).toBe(Math.floor(recordedRun.events / EVENTS_PER_HASH));
@@ -16,14 +15,14 @@ test('a trace has a hash for every thousand events', () => {
 });
 
 test('replaying a recorded run does not diverge', async () => {
-  const { report, divergence, shrunk } = await replayTrace(raft, trace, true, ignore);
+  const { report, divergence } = await replayTrace(raft, trace, true);
   expect(report.violation).toBeNull();
-  expect([divergence, shrunk]).toEqual([null, null]);
+  expect(divergence).toBeNull();
 });
 
 test('finds the event range and the time range in which a run diverges', async () => {
   const hashes = trace.hashes.map((hash, i) => (i >= 2 ? hash + 1 : hash));
-  const { divergence } = await replayTrace(raft, { ...trace, hashes }, false, ignore);
+  const { divergence } = await replayTrace(raft, { ...trace, hashes }, false);
   expect(divergence).toMatchObject({ afterEvent: 2_000, beforeEvent: 3_000 });
   expect(divergence?.beforeUs).toBeGreaterThan(divergence?.afterUs as number);
   expect(divergence?.afterUs).toBeGreaterThan(0);
@@ -31,12 +30,12 @@ test('finds the event range and the time range in which a run diverges', async (
 
 test('a run that ends earlier than the recorded one diverges', async () => {
   const hashes = [...trace.hashes, 1, 2];
-  const { divergence } = await replayTrace(raft, { ...trace, hashes }, false, ignore);
+  const { divergence } = await replayTrace(raft, { ...trace, hashes }, false);
   expect(divergence).toMatchObject({ afterEvent: trace.hashes.length * EVENTS_PER_HASH, beforeUs: null });
 });
 
 test('rejects a trace that belongs to another scenario, or has more members than the scenario', async () => {
-  await expect(replayTrace(raft, { ...trace, scenario: 'paxos' }, false, ignore)).rejects.toThrow(
+  await expect(replayTrace(raft, { ...trace, scenario: 'paxos' }, false)).rejects.toThrow(
     'belongs to scenario "paxos"',
   );
   const threeMemberOptions = { ...raft.spec.options, replicas: (seed: number) => createThreeReplicas(seed) };
@@ -45,9 +44,7 @@ test('rejects a trace that belongs to another scenario, or has more members than
     ...raft.spec,
     options: threeMemberOptions,
   });
-  await expect(replayTrace(scenario, { ...trace, members: 9 }, false, ignore)).rejects.toThrow(
-    'the trace has 9 members',
-  );
+  await expect(replayTrace(scenario, { ...trace, members: 9 }, false)).rejects.toThrow('the trace has 9 members');
 });
 
 function createThreeReplicas(seed: number): unknown {

@@ -1,8 +1,8 @@
-/** Replays a trace, and optionally shrinks it. */
+/** Replays a trace, and compares the run with the recorded one. */
 import { PolderError } from '@polder/core/internal';
-import type { ProtocolTypes, Run, RunReport, ShrinkProgress, Trace } from '@polder/core/simulation';
+import type { ProtocolTypes, Run, RunReport, Trace } from '@polder/core/simulation';
 import { EVENTS_PER_HASH } from '@polder/core/simulation/internal';
-import { investigate, narrateRun, play, replay } from '@polder/testing';
+import { narrateRun, play, replay } from '@polder/testing';
 import type { AnyScenario } from '../scenarios.ts';
 import type { Divergence, ReplayOutcome } from '../threads/jobs.ts';
 
@@ -13,9 +13,8 @@ const MAX_TIMING_VARIATIONS = 100;
 export async function replayTrace(
   scenario: AnyScenario,
   trace: Trace,
-  shouldShrink: boolean,
-  onProgress: (progress: ShrinkProgress) => void,
-): Promise<ReplayOutcome> {
+  withStory: boolean,
+): Promise<Omit<ReplayOutcome, 'shrunk'>> {
   if (scenario.name !== trace.scenario) {
     const message = `the trace belongs to scenario "${trace.scenario}", not to "${scenario.name}"`;
     const advice = `use --scenario with the file that recorded it, or set \`name: '${trace.scenario}'\` in that file`;
@@ -26,17 +25,13 @@ export async function replayTrace(
     exactReport.violation === null ? await replay(scenario, trace, { variations: MAX_TIMING_VARIATIONS }) : exactReport;
   const neededVariation = report.violation !== null && exactReport.violation === null;
   const effectiveTrace = neededVariation ? (report.trace ?? trace) : trace;
-  const shrinkResult =
-    shouldShrink && report.violation !== null ? await investigate(scenario, effectiveTrace, { onProgress }) : null;
   const eventsBeforeViolation =
-    shrinkResult?.story ??
-    (report.violation === null ? [] : (await narrateRun(scenario, effectiveTrace.seed, effectiveTrace)).story);
+    withStory && report.violation !== null ? (await narrateRun(scenario, trace.seed, effectiveTrace)).story : [];
   return {
     report,
     varied: neededVariation,
     story: eventsBeforeViolation,
     divergence: await findDivergence(scenario, trace, exactReport),
-    shrunk: shrinkResult,
   };
 }
 

@@ -1,4 +1,5 @@
 /** `polder replay`: runs a saved trace again, and checks whether the violation still occurs. */
+import { availableParallelism } from 'node:os';
 import { parseTrace, type Trace } from '@polder/core/simulation';
 import { CommandError, ExitCode, messageOf, systemReason } from '../../exit-code.ts';
 import { readTextFile } from '../../files/text-file.ts';
@@ -6,8 +7,10 @@ import type { Terminal } from '../../terminal.ts';
 import { formatShrinkProgress, writeTrace } from '../hunt/findings.ts';
 import { ProgressLine } from '../progress-line.ts';
 import { BUILT_IN_NAMES, resolveScenarioSource, type ScenarioFlags, type ScenarioSource } from '../scenarios.ts';
+import { investigateOnThreads } from '../threads/investigate.ts';
 import type { ReplayOutcome } from '../threads/jobs.ts';
-import { Interrupted, withThreads } from '../threads/worker-thread.ts';
+import { ThreadPool } from '../threads/thread-pool.ts';
+import { Interrupted } from '../threads/worker-thread.ts';
 import { formatReplay, formatReplayJson, type ReplayResult } from './replay-text.ts';
 
 export interface ReplayFlags extends Omit<ScenarioFlags, 'protocol'> {
@@ -52,24 +55,28 @@ async function runReplay(
   let progress = '';
   let savedTraceNote = '';
   const progressLine = new ProgressLine(terminal, () => progress);
+  const pool = new ThreadPool([], availableParallelism(), signal);
   try {
-    return await withThreads(1, signal, ([thread]) =>
-      (thread as NonNullable<typeof thread>).run<'replay'>(
-        { type: 'replay', source, trace, shrink: flags.shrink ?? false },
-        (update) => {
-          progress = formatShrinkProgress(update);
-          const outputPath = flags.out ?? shrunkTracePath(path);
-          writeTrace(outputPath, update.best);
-          savedTraceNote = ` The smallest trace so far that violates "${update.best.violation?.rule}" is ${outputPath}.`;
-        },
-      ),
-    );
+    const outcome = await pool.run<'replay'>({ type: 'replay', source, trace, withStory: flags.shrink !== true });
+    const { report, varied } = outcome;
+    if (flags.shrink !== true || report.violation === null) return { ...outcome, shrunk: null };
+    const shrunk = await investigateOnThreads(pool, source, varied ? (report.trace ?? trace) : trace, {
+      report,
+      onProgress: (update) => {
+        progress = formatShrinkProgress(update);
+        const outputPath = flags.out ?? shrunkTracePath(path);
+        writeTrace(outputPath, update.best);
+        savedTraceNote = ` The smallest trace so far that violates "${update.best.violation?.rule}" is ${outputPath}.`;
+      },
+    });
+    return { ...outcome, story: shrunk.story, shrunk };
   } catch (error) {
     const reason = error instanceof Interrupted ? 'Interrupted.' : `Cannot run ${path}: ${messageOf(error)}`;
     const fileNote = error instanceof Interrupted && savedTraceNote === '' ? ` ${path} is unchanged.` : savedTraceNote;
     throw new CommandError(ExitCode.unknown, reason + fileNote, { cause: error });
   } finally {
     progressLine.end();
+    await pool.terminate();
   }
 }
 

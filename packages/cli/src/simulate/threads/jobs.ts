@@ -7,7 +7,7 @@ import type {
   Trace,
   TracedViolation,
 } from '@polder/core/simulation';
-import type { Finding } from '@polder/testing';
+import type { Finding, RunStory } from '@polder/testing';
 import type { BuiltInName, ScenarioSource } from '../scenarios.ts';
 import type { SimEvent } from '../sim/events.ts';
 
@@ -39,22 +39,28 @@ interface Jobs {
     readonly updates: never;
     readonly result: CampaignReport;
   };
-  /** Records the run of one seed. The result is null if the run has no violation. */
+  /** Records the run of one seed. */
   readonly record: {
     readonly request: { readonly source: ScenarioSource; readonly seed: number };
     readonly updates: never;
-    readonly result: Trace | null;
+    readonly result: RunReport;
   };
-  /** Shrinks a trace for at most `forMs` of wall-clock time, and explains the result. */
-  readonly shrink: {
-    readonly request: { readonly source: ScenarioSource; readonly trace: Trace; readonly forMs: number };
-    readonly updates: ShrinkProgress;
-    readonly result: Finding;
+  /** Replays one candidate of a shrink search. */
+  readonly candidate: {
+    readonly request: { readonly source: ScenarioSource; readonly trace: Trace };
+    readonly updates: never;
+    readonly result: RunReport;
+  };
+  /** Builds the story of a trace, or of a seed if there is no trace. */
+  readonly story: {
+    readonly request: { readonly source: ScenarioSource; readonly seed: number; readonly trace: Trace | undefined };
+    readonly updates: never;
+    readonly result: RunStory;
   };
   readonly replay: {
-    readonly request: { readonly source: ScenarioSource; readonly trace: Trace; readonly shrink: boolean };
-    readonly updates: ShrinkProgress;
-    readonly result: ReplayOutcome;
+    readonly request: { readonly source: ScenarioSource; readonly trace: Trace; readonly withStory: boolean };
+    readonly updates: never;
+    readonly result: Omit<ReplayOutcome, 'shrunk'>;
   };
   /** Runs seeds until one catches the given injected bug (see `polder zoo`). */
   readonly detect: {

@@ -2,7 +2,7 @@
 import { assert, defined, unreachable } from '@polder/core/internal';
 import { BUGS, type Bug, detect } from '@polder/core/protocols/internal';
 import { emptyReport } from '@polder/core/simulation/internal';
-import { investigate, record } from '@polder/testing';
+import { investigate, narrateRun, record, replay } from '@polder/testing';
 import { runSeedRange } from '@polder/testing/internal';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import { replayTrace } from '../replay/play.ts';
@@ -18,11 +18,13 @@ export async function performJob(job: Job, emit: (update: Update<JobType>) => vo
     case 'seeds':
       return runSeeds(job);
     case 'record':
-      return recordTrace(job);
-    case 'shrink':
-      return investigate(await loadScenario(job.source), job.trace, { forMs: job.forMs, onProgress: emit });
+      return record(await loadScenario(job.source), job.seed);
+    case 'candidate':
+      return replay(await loadScenario(job.source), job.trace);
+    case 'story':
+      return narrateRun(await loadScenario(job.source), job.seed, job.trace);
     case 'replay':
-      return replayTrace(await loadScenario(job.source), job.trace, job.shrink, emit);
+      return replayTrace(await loadScenario(job.source), job.trace, job.withStory);
     case 'detect':
       return detectBug(job, emit);
     case 'explain':
@@ -59,11 +61,6 @@ async function runSeeds({ source, from, seeds: count }: Job<'seeds'>): Promise<R
       cause: error,
     });
   }
-}
-
-async function recordTrace({ source, seed }: Job<'record'>): Promise<Result<'record'>> {
-  const { trace, violation } = await record(await loadScenario(source), seed);
-  return violation === null ? null : trace;
 }
 
 function findBug(id: string): Bug {

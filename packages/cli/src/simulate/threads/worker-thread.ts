@@ -10,6 +10,13 @@ export class Interrupted extends Error {
   override readonly name = 'Interrupted';
 }
 
+/** The thread crashed, or was terminated because it hung. */
+export class ThreadFailure extends CommandError {
+  constructor(message: string) {
+    super(ExitCode.unknown, message);
+  }
+}
+
 interface PendingJob {
   readonly id: number;
   readonly onUpdate: (update: never) => void;
@@ -29,7 +36,7 @@ export class WorkerThread {
     this.#worker = new Worker(workerEntry(), { execArgv: [], workerData: this.#stepCounter });
     this.#worker.on('message', (message: FromWorker) => this.#onMessage(message));
     this.#worker.on('error', (error: Error) =>
-      this.#markEnded(threadError(`A worker thread failed: ${error.message}`)),
+      this.#markEnded(new ThreadFailure(`A worker thread failed: ${error.message}`)),
     );
     this.#worker.on('exit', () => this.#markEnded(new Interrupted('the worker thread has ended')));
   }
@@ -57,7 +64,7 @@ export class WorkerThread {
   async #watchForHang(signal: AbortSignal): Promise<void> {
     const message = await detectHang(this.#worker, this.#stepCounter, signal);
     if (message === null) return;
-    this.#markEnded(threadError(message));
+    this.#markEnded(new ThreadFailure(message));
     await this.#worker.terminate();
   }
 
@@ -78,7 +85,7 @@ export class WorkerThread {
     if (message.type === 'update') return this.#reportProgress(pending, message.update);
     this.#pendingJob = null;
     if (message.type === 'answer') pending.resolve(message.answer as never);
-    else pending.reject(threadError(message.message));
+    else pending.reject(new CommandError(ExitCode.unknown, message.message));
   }
 
   /** An error thrown by the progress callback fails the job, not the process. */
@@ -119,8 +126,4 @@ export async function withThreads<T>(
 /** The worker's module, which is TypeScript in tests and JavaScript otherwise. */
 function workerEntry(): URL {
   return new URL(import.meta.url.endsWith('.ts') ? './worker.ts' : './worker.js', import.meta.url);
-}
-
-function threadError(message: string): CommandError {
-  return new CommandError(ExitCode.unknown, message);
 }
