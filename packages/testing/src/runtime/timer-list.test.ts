@@ -1,0 +1,22 @@
+import { expect, it } from 'vitest';
+import { TimerList } from './timer-list.ts';
+
+const createTimer = (atUs: number) => ({ atUs, callback: () => {} });
+
+it('lists due timers by time, and ties in the order of their addition', () => {
+  const list = new TimerList();
+  const timers = [20, 10, 31, 20, 30, 10].map(createTimer);
+  for (const timer of timers) list.add(timer);
+  expect(list.listDue(30).map((timer) => timers.indexOf(timer))).toEqual([1, 5, 0, 3, 4]);
+  expect(list.listDue(9)).toEqual([]);
+});
+
+it('removes a timer once, and keeps the others', () => {
+  const list = new TimerList();
+  const early = createTimer(10);
+  const late = createTimer(20);
+  list.add(early);
+  list.add(late);
+  expect([list.nextUs, list.remove(early), list.remove(early), list.nextUs]).toEqual([10, true, false, 20]);
+  expect([list.remove(late), list.nextUs]).toEqual([true, Number.POSITIVE_INFINITY]);
+});
