@@ -11,6 +11,7 @@ import { connectTls, enableTls, TLSSocket, type TlsOptions } from './tls.ts';
 /** Returns the simulated `node:http2`: Node's own client and server on simulated connections. */
 export function createHttp2Module(context: Context): Record<string, unknown> {
   const connect = (authority: string | URL, ...args: readonly unknown[]): http2.ClientHttp2Session => {
+    context.network.hasHttp2 = true;
     const { protocol, hostname, port } = typeof authority === 'string' ? new URL(authority) : authority;
     const userOptions = findOptions<TlsOptions>(args);
     const target = {
@@ -37,6 +38,7 @@ export function createHttp2Module(context: Context): Record<string, unknown> {
     return adaptSession(session, context);
   };
   const adaptServer = <Server extends http2.Http2Server | http2.Http2SecureServer>(server: Server): Server => {
+    context.network.hasHttp2 = true;
     (server as http2.Http2Server).prependListener('stream', (stream: http2.ServerHttp2Stream) =>
       addDateHeader(withVirtualTimeout(stream, context), context),
     );

@@ -17,10 +17,7 @@ export function createNetworkModuleFactories(
     dns: () => createDnsModule(context),
     'dns/promises': () => (load('dns') as Exports)['promises'],
     http: () => createHttpModule(context, 'http'),
-    http2: () => {
-      context.network.hasHttp2 = true;
-      return withStubs('node:http2', createHttp2Module(context));
-    },
+    http2: () => withStubs('node:http2', createHttp2Module(context)),
     https: () => createHttpModule(context, 'https'),
     net: () => withStubs('node:net', createNetModule(context)),
     tls: () => withStubs('node:tls', createTlsModule(context)),

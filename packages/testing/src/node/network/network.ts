@@ -38,7 +38,7 @@ export class Network {
   readonly hostNames: HostNames;
   /** This member's address, as seen by other members. */
   readonly address: string;
-  /** Whether a process has loaded `node:http2`. */
+  /** Whether a process has created an HTTP/2 client or server. */
   hasHttp2 = false;
   /** Whether stories omit the gRPC call to a quiet host that is being made. */
   isHiddenCall: (path: string) => boolean = () => false;
