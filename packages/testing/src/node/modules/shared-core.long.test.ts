@@ -1,0 +1,43 @@
+import { cpSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { expect, it } from 'vitest';
+import { findPackageRoot } from '../files/program-files.ts';
+import { runProgram } from '../run-program.test-support.ts';
+
+const require = createRequire(import.meta.url);
+const CLOCKS = require.resolve('@polder/core/clocks');
+const CORE = findPackageRoot(CLOCKS);
+
+/** Returns whether member 2 sees a mark that member 1 has left on a class from `file`. */
+async function isShared(file: string, replace = {}): Promise<boolean> {
+  const { lines, report } = await runProgram(
+    `import { VectorClock } from ${JSON.stringify(file)};
+     if (process.env.MEMBER === '1') VectorClock.mark = true;
+     setTimeout(() => console.log('mark' in VectorClock), 10);
+     setTimeout(() => delete VectorClock.mark, 100);
+     setInterval(() => {}, 1_000);`,
+    { members: 2, replace },
+  );
+  expect(report.violation).toBeNull();
+  return lines.includes('2: true');
+}
+
+it("gives all processes the simulator's own copy of @polder/core", async () => {
+  expect(await isShared(CLOCKS)).toBe(true);
+});
+
+it('loads another installed copy once for each process', async () => {
+  const copy = temporaryDirectory();
+  for (const path of ['package.json', 'dist/check-node.js', 'dist/bundle'])
+    cpSync(join(CORE, path), join(copy, path), { recursive: true });
+  expect(await isShared(CLOCKS.replace(CORE, copy))).toBe(false);
+});
+
+it('stops sharing if a file of the package is replaced, but not for another file', async () => {
+  const standIn = join(temporaryDirectory(), 'stand-in.js');
+  writeFileSync(standIn, '');
+  expect(await isShared(CLOCKS, { [require.resolve('@polder/core/checkers')]: standIn })).toBe(false);
+  expect(await isShared(CLOCKS, { [import.meta.filename]: standIn })).toBe(true);
+});
