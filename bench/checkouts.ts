@@ -28,8 +28,7 @@ export interface SeedRange {
 /** Returns the results of the measured rounds: first this checkout's, then the other's. */
 export async function runAlternating<Result>(options: ComparisonOptions): Promise<Result[][]> {
   const { modulePath, args = [], otherCheckout, seedsPerRound, warmUpRounds, measuredRounds } = options;
-  const checkouts = [resolve(import.meta.dirname, '..'), ...(otherCheckout === null ? [] : [resolve(otherCheckout)])];
-  const children = checkouts.map((checkout) => fork(modulePath, [checkout, ...args]));
+  const children = listCheckouts(otherCheckout).map((checkout) => fork(modulePath, [checkout, ...args]));
   const results = children.map((): Result[] => []);
   try {
     await Promise.all(children.map(nextMessage));
@@ -46,7 +45,12 @@ export async function runAlternating<Result>(options: ComparisonOptions): Promis
   return results;
 }
 
-function nextMessage(child: ChildProcess): Promise<unknown> {
+/** Returns the absolute paths of this checkout and of the other, if any. */
+export function listCheckouts(otherCheckout: string | null): string[] {
+  return [resolve(import.meta.dirname, '..'), ...(otherCheckout === null ? [] : [resolve(otherCheckout)])];
+}
+
+export function nextMessage(child: ChildProcess): Promise<unknown> {
   return new Promise((resolve, reject) => {
     child.removeAllListeners('exit').once('message', resolve);
     child.once('exit', () => reject(new Error(`the simulation exited early: ${child.spawnargs.join(' ')}`)));

@@ -12,8 +12,8 @@ export interface BenchOptions {
   /** Number of busy-loop processes that compete for CPU during `idle`. */
   readonly busy: number;
   /**
-   * Selects which result rows to measure in the `cpu-ratio`, `features`, `overload`, `registers`, `simulator` or `size` benchmark.
-   * Empty means all.
+   * Selects which result rows to measure in the `cpu-ratio`, `features`, `overload`, `registers`, `seeds`, `simulator` or
+   * `size` benchmark. Empty means all.
    */
   readonly rows: readonly string[];
   /** Filters for `queue`: worker configurations such as `16x1`, and job durations. */

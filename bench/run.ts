@@ -33,6 +33,7 @@ import { benchQueueSoak, formatQueueSoakTable } from './queue/queue-soak.ts';
 import { runRegistersBenchmarks } from './registers/all.ts';
 import { benchResilience, formatResilience } from './resilience/resilience.ts';
 import { combineRuns } from './runs.ts';
+import { benchSeeds, formatSeeds } from './seeds/seeds.ts';
 import { benchSessions, formatSessions } from './sessions.ts';
 import { benchSimulator, formatSimulator } from './simulator.ts';
 import { formatSizeTable } from './size/report.ts';
@@ -81,6 +82,7 @@ const BENCHMARKS: ReadonlyMap<string, Benchmark> = new Map([
     'simulator',
     { isDefault: true, run: createRunner((_progress, _quick, options) => benchSimulator(options), formatSimulator) },
   ],
+  ['seeds', { isDefault: false, run: createRunner(benchSeeds, formatSeeds) }],
   ['clocks', { isDefault: true, run: (print, quick) => printReport(benchClocks(quick), formatClocks, print) }],
   ['resilience', { isDefault: false, run: createRunner(benchResilience, formatResilience) }],
   ['balancer', { isDefault: false, run: createRunner(benchBalancer, formatBalancer) }],
