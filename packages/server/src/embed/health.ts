@@ -8,7 +8,7 @@ import type { Host } from '../host/host.ts';
 import { type AnyRequests } from '../host/requests.ts';
 import { type Exposition, formatMetrics, type MetricSource } from '../metrics/exposition.ts';
 
-/** Interval between the linearizable reads that measure staleness. Measuring starts with the first health query. */
+/** Interval between the linearizable reads that measure staleness. Measuring starts with the first call to `metrics`. */
 const PROBE_INTERVAL_MS = 1_000;
 
 export interface Health {
@@ -26,7 +26,7 @@ export interface Health {
   /**
    * Staleness bound: a local read sees every command that any member acknowledged more than this many milliseconds ago.
    * In a healthy cluster, the bound stays below about a second. Null until measured; measuring begins with the first
-   * call to `health` or `metrics`.
+   * call to `metrics`, because `health` has no side effect.
    */
   readonly localReadAgeMs: number | null;
   /** On a Raft or Paxos leader, the number of entries that each peer has not acknowledged. Empty on other members. */
@@ -82,7 +82,6 @@ export class HealthMonitor {
   }
 
   health(): Health {
-    this.#startProbing();
     const { options, telemetry } = this.#host;
     const { leader, lastIndex, firstIndex, snapshotIndex = 0, isDiskStalled, isRepairing } = this.#host.status();
     const files = listFiles(options.dataDirectory);
@@ -104,6 +103,7 @@ export class HealthMonitor {
 
   metrics(options: MetricsOptions, furtherSources: readonly MetricSource[] = []): string {
     checkArgument(METRICS_OPTIONS, options, 'options', "member.metrics({ labels: { cluster: 'orders' } })");
+    this.#startProbing();
     const sources: MetricSource[] = [(out) => this.#writeMetrics(out), ...listTelemetrySources(this.#host)];
     return formatMetrics([...sources, ...furtherSources], options.labels);
   }

@@ -60,7 +60,7 @@ export class OverlayTree {
   }
 
   find(path: string): Entry | null {
-    const disk = this.#disk();
+    const disk = this.#disk('lookup');
     const name = this.toDiskName(path);
     const file = disk.find(name);
     if (file !== undefined) return { path, isDirectory: false, file };
@@ -75,7 +75,7 @@ export class OverlayTree {
   /** Returns the names in a directory, sorted. */
   list(path: string): string[] {
     const prefix = path === '/' ? path : `${path}/`;
-    const diskPaths = [...this.#disk().names()]
+    const diskPaths = [...this.#disk('lookup').names()]
       .map((name) => this.#toPath(name))
       .filter((each) => each.startsWith(prefix));
     const names = diskPaths.map((each) => each.slice(prefix.length).split('/')[0] ?? '');
@@ -159,7 +159,7 @@ export class OverlayTree {
 
   countLinks({ path, isDirectory, file }: Entry): number {
     if (isDirectory || file === null) return isDirectory ? 2 : 1;
-    const disk = this.#disk();
+    const disk = this.#disk('lookup');
     if (!hardLinkedFiles.has(file) && disk.find(this.toDiskName(path)) === file) return 1;
     return [...disk.names()].filter((name) => disk.find(name) === file).length;
   }
@@ -198,7 +198,7 @@ export class OverlayTree {
   }
 
   #isHidden(path: string): boolean {
-    if (this.#disk().find(this.toDiskName(path) + WHITEOUT) !== undefined) return true;
+    if (this.#disk('lookup').find(this.toDiskName(path) + WHITEOUT) !== undefined) return true;
     return path !== '/' && this.#isHidden(posix.dirname(path));
   }
 
@@ -217,8 +217,8 @@ export class OverlayTree {
    * Returns the disk. A file can survive a power loss while its parent directory does not, so the first call recreates
    * missing parents.
    */
-  #disk(): SimulatedDisk {
-    const disk = this.#host.disk();
+  #disk(access?: 'lookup'): SimulatedDisk {
+    const disk = this.#host.disk(access);
     if (this.#hasRecreatedParents) return disk;
     this.#hasRecreatedParents = true;
     for (const name of [...disk.names()].filter((each) => !each.endsWith(WHITEOUT))) {
