@@ -1,6 +1,13 @@
 import { nextTick } from 'node:process';
 import { argumentChecks } from '@polder/core/base/internal';
-import type { ClientOperation, ClientResponse, Control, Json, MemberGroup } from '@polder/core/simulation/internal';
+import type {
+  ClientOperation,
+  ClientResponse,
+  Control,
+  HostStates,
+  Json,
+  MemberGroup,
+} from '@polder/core/simulation/internal';
 import { createGlobalsRunner, withRealGlobals } from '../runtime/globals.ts';
 import type { Host, Program, ProgramsOptions, States } from '../runtime/host.ts';
 import { type AsyncProtocol, checkProtocolOptions, type ProgramTypes, programs } from '../runtime/protocol.ts';
@@ -97,7 +104,7 @@ export interface ProgramOptions<State = unknown> extends LoadOptions {
    * The convergence check for `eventually`. Returns null if the exposed states show that the members are idle and
    * agree. Otherwise describes why they have not converged.
    */
-  readonly settled?: (states: States<State>) => string | null;
+  readonly settled?: (states: States<State>, hosts: HostStates<State>) => string | null;
   /** Whether a member in this state is the leader. Required by faults that target leaders. */
   readonly leads?: (state: State) => boolean;
   /** Called with each line that a member prints, along with the virtual time. */
@@ -172,6 +179,7 @@ export async function programWithHarness<State>(
     askedMembers: members,
     reliable: memberSpecs.flatMap(({ reliable }, index) => (reliable === true ? [index + 1] : [])),
     quiet,
+    namedHosts: Object.fromEntries(Object.keys(hosts).map((name, index) => [name, members + 1 + index])),
     groups: listGroups(memberNumbers, hosts),
     blindSpots: [...new Set(Object.values(hosts).flatMap((host) => (host as HostService).blindSpots ?? []))],
     whereOf: (error) => locations.locateError(error),

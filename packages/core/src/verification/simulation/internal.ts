@@ -4,6 +4,7 @@ export type { ExplorationBounds, ExplorationReport } from '../explore/exploratio
 export { findDivergentRange } from './divergence.ts';
 export { describeViolation, TEST_BODY_RULE, Violation } from './errors.ts';
 export * from './faults/index.ts';
+export { type HostStates, pickHostStates } from './host-states.ts';
 export * from './participants/index.ts';
 export type { ProgramAction, SourceLine } from './program-action.ts';
 export type * from './protocol.ts';

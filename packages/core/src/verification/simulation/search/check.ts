@@ -15,6 +15,7 @@ import {
   pairOperations,
 } from '../../checkers/index.ts';
 import { MODELS } from '../../checkers/models/infer.ts';
+import type { HostStates } from '../host-states.ts';
 import { deepCopy } from '../json-codecs.ts';
 import type { States } from '../participants/index.ts';
 
@@ -38,9 +39,9 @@ export interface HistoryChecker {
   add(event: HistoryEvent): string | null;
   /**
    * Returns the verdict on the history so far. `states` are the members' final states, ordered by ID, with null for
-   * those that are down.
+   * those that are down. `hosts` has those of a program's hosts by name.
    */
-  judge(states?: States<unknown>): CheckResult;
+  judge(states?: States<unknown>, hosts?: HostStates<unknown>): CheckResult;
 }
 
 /** A check that a scenario applies to the history of each run. */
@@ -146,25 +147,36 @@ export function consistent(): Check {
  *
  * @param name The name under which a violation is reported.
  * @param judge Returns the verdict. It receives a copy of the history, the name of the workload's model, and the
- *   members' final states as invariants see them: `states[0]` is member 1's state, or null if it is down.
+ *   members' final states as invariants see them: `states[0]` is member 1's state, or null if it is down. The last
+ *   argument has the states of a program's `hosts` by name.
  */
 export function check<State = unknown>(
   name: string,
-  judge: (history: readonly HistoryEvent[], model: string, states: States<State>) => CheckResult,
+  judge: (
+    history: readonly HistoryEvent[],
+    model: string,
+    states: States<State>,
+    hosts: HostStates<State>,
+  ) => CheckResult,
 ): Check {
   const usage = "check('Unique', (history) => ({ result: 'valid', sentence: '' }))";
   checkArgument(STRING, name, 'name', usage);
   checkArgument(FUNCTION, judge, 'judge', usage);
   // The callback gets a copy of the history, so that it cannot affect other checks or the report by mutating it.
-  return createEndOfRunCheck(name, (history, model, states) =>
-    judge(deepCopy(history), model, states as States<State>),
+  return createEndOfRunCheck(name, (history, model, states, hosts) =>
+    judge(deepCopy(history), model, states as States<State>, hosts as HostStates<State>),
   );
 }
 
 /** Like `check`, for Polder's own checks, which do not mutate the history and so need no copy. */
 export function createEndOfRunCheck(
   name: string,
-  checkHistory: (history: readonly HistoryEvent[], model: string, states: States<unknown>) => CheckResult,
+  checkHistory: (
+    history: readonly HistoryEvent[],
+    model: string,
+    states: States<unknown>,
+    hosts: HostStates<unknown>,
+  ) => CheckResult,
 ): Check {
   return {
     begin: (model) => {
@@ -175,7 +187,7 @@ export function createEndOfRunCheck(
           history.push(event);
           return null;
         },
-        judge: (states = []) => checkHistory(history, model, states),
+        judge: (states = [], hosts = {}) => checkHistory(history, model, states, hosts),
       };
     },
   };

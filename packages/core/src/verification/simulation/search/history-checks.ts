@@ -5,11 +5,17 @@
 import { randomAt, scaleRandom } from '../../../base/random.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import { Violation } from '../errors.ts';
+import type { HostStates } from '../host-states.ts';
 import type { States } from '../participants/index.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import type { Check, HistoryChecker } from './check.ts';
 import type { Spec } from './spec.ts';
 import { requireStringOrNull, requireVerdict } from './user-functions.ts';
+
+export interface FinalStates {
+  readonly states: States<unknown>;
+  readonly hosts: HostStates<unknown>;
+}
 
 /** Passes the history of a run to the scenario's checks. Each event is passed only once. */
 export class HistoryChecks {
@@ -65,10 +71,10 @@ export class HistoryChecks {
   }
 
   /** Checks the whole history and the members' final states. Throws `Violation` if the history is invalid. */
-  finish(history: readonly HistoryEvent[], states: States<unknown>): void {
+  finish(history: readonly HistoryEvent[], { states, hosts }: FinalStates): void {
     this.update(history);
     for (const checker of this.#checkers) {
-      const { result, sentence: message, operations = [] } = requireVerdict(checker, checker.judge(states));
+      const { result, sentence: message, operations = [] } = requireVerdict(checker, checker.judge(states, hosts));
       if (result === 'unknown') this.undecidedReason ??= `${checker.name}: ${message}`;
       if (result !== 'invalid') continue;
       this.offendingEventIndexes = operations.map(({ index }) => index);
@@ -102,7 +108,7 @@ export function tryMutations<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   seed: number,
   history: readonly HistoryEvent[],
-  states: readonly unknown[],
+  states: FinalStates,
 ): MutationCounts {
   const prefix = history.slice(0, PREFIX_EVENTS);
   const responses = prefix.filter(({ type }) => type === 'ok');
@@ -145,7 +151,7 @@ function isInvocationOf({ type, process, index }: HistoryEvent, response: Histor
 function isRejectedByChecks<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   history: readonly HistoryEvent[],
-  states: readonly unknown[],
+  states: FinalStates,
 ): boolean {
   try {
     new HistoryChecks(spec.checks, spec.workload?.model ?? '', () => 0).finish(history, states);
