@@ -37,6 +37,8 @@ export interface Observer extends NetworkObserver {
   onEvent(queued: QueuedEvent): void;
   /** Called when a member's process reports what it is doing, for failure reports. */
   onActivity(member: number, activity: Activity | null): void;
+  /** Called before time passes while all members stand still. */
+  onSkip?(durationUs: number): void;
   /** Called twice per crash: just before it with `isAfterCrash` false, and just after it with `isAfterCrash` true. */
   onCrash?(member: number, isAfterCrash: boolean): void;
 }

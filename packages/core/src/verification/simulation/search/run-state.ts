@@ -35,6 +35,8 @@ export interface StageProgress {
   okBefore: number;
   /** During `settling`, the index of the `eventually` property that must hold next. */
   propertyIndex: number;
+  /** During `settling`, when time is skipped next if the property has a `skipUs`. */
+  nextSkipUs: number;
   /** Whether the extra fault from the scenario's `afterwards` has already been injected. */
   hadExtraFault: boolean;
 }
@@ -74,6 +76,7 @@ export function createRunState(faultPhaseUs: number) {
       okBefore: 0,
       limitUs: faultPhaseUs,
       endUs: faultPhaseUs,
+      nextSkipUs: 0,
       hadExtraFault: false,
     } as StageProgress,
     hashes: [] as number[],

@@ -60,6 +60,7 @@ function filterRelevant(
         // Omit a heal that no partition precedes, because it repairs nothing.
         return event.fault.type !== 'heal' || partitionCount > 0;
       case 'healed':
+      case 'skipped':
         return true;
       default:
         return causalPastIds.has(id);

@@ -16,6 +16,7 @@ export interface StoryMoment {
   readonly text: string;
 }
 
+const HOUR_US = 3_600_000_000;
 /** The effects that an input can have on a member, in the order in which a sentence lists them. */
 const EFFECTS = ['changed', 'leads', 'storing', 'sent', 'answered'] as const;
 /** An effect within this time of a request is shown on the request's line. A later effect gets its own line. */
@@ -123,11 +124,17 @@ function formatOpening({ atUs, member, event }: StoryStep, lateAfterUs: number):
       return `Member ${member} stops by itself: ${toPrintable(event.reason)}`;
     case 'fault':
       return capitalize(formatFault(event.fault));
+    case 'skipped':
+      return `All members stand still for ${formatLongDuration(event.durationUs)}`;
     case 'violation':
       return describeViolation(toPrintable(event.rule));
     default:
       return '';
   }
+}
+
+function formatLongDuration(us: number): string {
+  return us < HOUR_US ? formatDuration(us) : `${Number((us / HOUR_US).toFixed(2))} h`;
 }
 
 /** Returns the verb phrases for a member's effects. All steps must have the same type. */

@@ -42,7 +42,7 @@ export function sliceProgramStory(
       isNoise(event)
     )
       return false;
-    if (event.type === 'healed' || event.type === 'lost' || event.type === 'stopped') return true;
+    if (['healed', 'skipped', 'lost', 'stopped'].includes(event.type)) return true;
     if (event.type === 'did' && ['exit', 'responseFault'].includes(event.deed.type)) return true;
     if (event.type !== 'fault')
       return causalPastIds.has(id) || relevantOperations.has(asked) || relevantMemberTimes.has(toMemberTimeKey(step));

@@ -170,6 +170,11 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     record.triggers = this.#onCallback(member, record, activity.name, activity.args);
   }
 
+  onSkip(durationUs: number): void {
+    this.observe();
+    this.#addStep(0, [], { type: 'skipped', durationUs });
+  }
+
   onCrash(member: number, isAfterCrash: boolean): void {
     const readFile = (path: string) => this.#run.simulation.member(member).world.files.contents(path);
     if (isAfterCrash) this.#crashLosses.set(member, this.#actions.findLosses(member, readFile));

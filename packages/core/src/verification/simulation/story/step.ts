@@ -108,6 +108,8 @@ export type StoryEvent =
   | { readonly type: 'stopped'; readonly reason: string }
   /** A failure, a repair or an operator's command. */
   | { readonly type: 'fault'; readonly fault: Fault }
+  /** All members stood still while time passed. */
+  | { readonly type: 'skipped'; readonly durationUs: number }
   /** The fault phase ended. From here on, the members must make progress. */
   | { readonly type: 'healed' }
   /**
@@ -130,9 +132,9 @@ export interface StoryStep {
   readonly event: StoryEvent;
 }
 
-/** Whether the step is a fault or a repair. A shortened story keeps all of these. */
+/** Whether the step is a fault, a repair or a skip. A shortened story keeps all of these. */
 export function isFaultStep({ event }: StoryStep): boolean {
-  if (event.type !== 'did') return event.type === 'fault' || event.type === 'healed';
+  if (event.type !== 'did') return event.type === 'fault' || event.type === 'healed' || event.type === 'skipped';
   return event.deed.type === 'responseFault' || (event.deed.type === 'recipe' && event.deed.isFault === true);
 }
 
