@@ -84,6 +84,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     restartAll: ({ how }) => this.#restartAll(how),
     terminate: 'SIGTERM cannot target a single real member; use `restartAll` with "how": "stop"',
     crashInCall: 'only a simulated program can be stopped at a chosen write; use `crash`',
+    crashAtPoint: 'only a simulated program can be stopped at a chosen step; use `crash`',
     join: async () => this.join(),
     crash: this.#applyToMember,
     restart: this.#applyToMember,

@@ -5,7 +5,14 @@ import type { BasicStore } from './types.ts';
 interface ClientObserver {
   wrapStore(store: BasicStore, caller: 'program' | 'recipe'): BasicStore;
   observeEmbeddedStore(member: object, store: object): void;
-  report(phrase: string, details?: { readonly attemptOf?: string; readonly isLoss?: boolean }): void;
+  report(phrase: string, details?: ActionDetails): void;
+  observeStep(
+    job: string,
+    name: string,
+    idempotencyKey: string | null,
+  ): { onStored(value: unknown): void; onFailed(message: string): void };
+  observeTransaction(): TransactionReporter | null;
+  passCrashPoint(point: string, phrase: string): void;
   trackLease(): { readonly isRenewalPaused: boolean };
   deliver<T>(result: T): T | Promise<T>;
 }

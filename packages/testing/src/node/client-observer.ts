@@ -53,6 +53,35 @@ export class ClientObserver {
     this.#host.createCallSiteReporter()?.({ type: 'recipe', data: phrase, ...details });
   }
 
+  /** Reports the start of a job's step, which has no idempotency key if it is a transaction. */
+  observeStep(
+    job: string,
+    name: string,
+    idempotencyKey: string | null,
+  ): { onStored(value: unknown): void; onFailed(message: string): void } {
+    const topic = `step "${name}" of job ${job}`;
+    const keyPhrase = idempotencyKey === null ? '' : ` with the idempotency key \`${idempotencyKey}\``;
+    this.report(`starts ${topic}${keyPhrase}`, { topic, startsStep: true });
+    return {
+      onStored: (value) => {
+        const result = value === undefined ? '' : ` with ${JSON.stringify(value)}`;
+        this.report(`stores ${topic}${result}`, { topic, brief: `stores the step${result}` });
+      },
+      onFailed: (message) => this.report(`fails ${topic}: ${message}`, { topic, brief: `fails: ${message}` }),
+    };
+  }
+
+  /** Returns null unless a story is being recorded. */
+  observeTransaction(): TransactionReporter | null {
+    const report = this.#host.createCallSiteReporter();
+    return report === null ? null : new TransactionReporter(report);
+  }
+
+  /** Called when work is done but not yet recorded. If `crash()` has aimed at this point, the story gets `phrase`. */
+  passCrashPoint(point: string, phrase: string): void {
+    this.#host.passCrashPoint(point, () => this.report(phrase));
+  }
+
   /** Called for each new lease. The client sends no keep-alive for it while `isRenewalPaused` is true. */
   trackLease(): { readonly isRenewalPaused: boolean } {
     const number = ++this.#leaseCount;

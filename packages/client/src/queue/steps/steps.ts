@@ -271,6 +271,7 @@ export class Steps implements WaitOwner {
     try {
       const value = await enclosingStep.run(call, run);
       this.#signal.throwIfAborted();
+      this.#attempt.passCrashPoint(`step "${name}"`, 'run', 'stored it');
       return { name, value, startedMs, finishedMs: clock.wallMs() };
     } finally {
       call.isRunning = false;

@@ -218,6 +218,7 @@ export class OpenWaits {
       };
       return { workflow, operations: results && [del({ prefix: joinPrefix(queue.keys, before.origin, wait) })] };
     };
+    this.#attempt.passCrashPoint(`${wait.type} "${name}"`, 'woken from', 'stored its end');
     await this.#owner.log.save(change).catch((error: unknown) => {
       const isJoinTooLarge = isUnstorableError(error) && results !== undefined;
       throw isJoinTooLarge ? this.#attempt.failFinally(tooLargeJoinError(wait)) : error;

@@ -3,6 +3,7 @@ import { toJson } from '../../recipes/shared/arguments.ts';
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { TrackedSignal } from '../../recipes/shared/user-callbacks.ts';
 import { allOf, type Condition, createdAt, del, key, type Operation, put } from '../../store/operations.ts';
+import { findObserver } from '../../store/simulator.ts';
 import type { AsJson, Job } from '../../store/types.ts';
 import { checkedSignal } from '../../support/checked-signal.ts';
 import { toMilliseconds } from '../../support/duration.ts';
@@ -62,6 +63,8 @@ export class Attempt {
     const result = await this.#end.promise;
     await this.steps?.finish(result);
     if (result?.status === 'rejected') throw result.reason;
+    if (result !== null) this.passCrashPoint('the handler', 'run', 'completed the job');
+    else if (this.suspension !== null) this.passCrashPoint('the suspension', 'reached', 'stored it');
     return result;
   }
 
@@ -81,6 +84,14 @@ export class Attempt {
       remainingMs = Math.floor(this.steps?.lingeredMs ?? 0) - creditedMs;
       creditedMs += remainingMs;
     } while (remainingMs > 0 && !signal.aborted);
+  }
+
+  /** Lets the simulator crash the process, which has `done` something to a `part` of the job, but not yet `pending`. */
+  passCrashPoint(part: string, done: string, pending: string): void {
+    findObserver()?.passCrashPoint(
+      `${part} in "${this.queue.keys.name}"`,
+      `has ${done} ${part} of job ${this.job.payload.id}, but not ${pending}`,
+    );
   }
 
   /** Returns `error`, for the caller to throw. */

@@ -28,6 +28,7 @@ export interface MemberOptions<Types extends ProtocolTypes> {
   readonly onAnswered: (id: number, outcome: Types['outcome']) => void;
   readonly onStopped: (error: Error) => void;
   readonly onActivity: (activity: Activity | null) => void;
+  readonly passCrashPoint: (point: string) => { readonly power: boolean } | null;
   /** Whether this run is being recorded for a failure report. Default: false. */
   readonly isTold?: () => boolean;
 }
@@ -210,7 +211,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends SerializableSt
   }
 
   #createProcess(): Process<Types['status']> {
-    const { id, members, run, onAnswered, onStopped, onActivity, isTold = () => false } = this.#options;
+    const { id, members, run, onAnswered, onStopped, onActivity, passCrashPoint, isTold = () => false } = this.#options;
     const { epoch } = this.world;
     return run.createProcess({
       member: id,
@@ -224,6 +225,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends SerializableSt
         if (epoch === this.world.epoch) onStopped(error);
       },
       onActivity,
+      passCrashPoint,
       isTold,
     });
   }

@@ -11,6 +11,7 @@ import type { FaultKind } from '../../checkers/drawing/history-drawing.ts';
 import type { Control, ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
 import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
+import { UNSEEN_POINT } from './named-crash-points.ts';
 
 /**
  * How a process ends. With `stop`, everything that it wrote reaches the disk. For `kill` and `power`, see the `crash`
@@ -91,6 +92,10 @@ const MAX_MEMBER_ID = 1_000;
 const MAX_DURATION_MS = 30 * 24 * 3_600_000;
 
 const member = integerField(1, MAX_MEMBER_ID);
+const members: FaultField<readonly number[]> = {
+  read: (input) => (Array.isArray(input) && input.every((id) => member.read(id) !== undefined) ? input : undefined),
+  text: 'a list of members, such as [1, 2]',
+};
 const file = stringField<string>('the name of a file');
 const offset = integerField(0, Number.MAX_SAFE_INTEGER);
 const SHUTDOWN_PHRASES: Readonly<Record<ShutdownMode, string>> = {
@@ -199,6 +204,25 @@ export const FAULTS = {
       happens: (simulation, fault) => simulation.member(fault.member).world.files.interruptAt(fault.step, fault.power),
       sentence: ({ step, power }, subject) =>
         `${subject.name} will ${power ? 'lose power' : 'be killed'} before step ${step} of the SQLite calls in one event`,
+    },
+  ),
+  /**
+   * Arms a `crash` of the next of `members` that passes the named crash point. With a name instead of a count or a
+   * member, the crash still hits the same step after shrinking has removed other jobs.
+   */
+  crashAtPoint: defineFault(
+    {
+      members,
+      point: stringField<string>('the name of a crash point', UNSEEN_POINT),
+      power: { ...booleanField, default: false },
+    },
+    {
+      strains: 'that work which is done is also recorded',
+      costs: 'nothing',
+      kind: 'other',
+      happens: (simulation, fault) => simulation.namedCrashPoints.arm(fault.point, fault),
+      sentence: ({ point, power }) =>
+        `a member will ${power ? 'lose power' : 'be killed'} after ${point === UNSEEN_POINT ? 'new work' : point}`,
     },
   ),
   restart: defineFault(

@@ -18,6 +18,10 @@ export interface FaultContext {
    * recent nonzero count, and `most` is the maximum over all events.
    */
   steps?(id: number): { readonly latest: number; readonly most: number };
+  /** The members that random faults never stop. Default: none. */
+  readonly reliable?: readonly number[];
+  /** Returns the named crash points of these members at which `crashAtPoint` should aim next. */
+  listCrashPoints?(members: readonly number[]): readonly string[];
   /** Whether some of the member's disk operations hang. Default: no. */
   isStalled?(id: number): boolean;
   /** Returns the number of durable bytes in each of the member's files. */

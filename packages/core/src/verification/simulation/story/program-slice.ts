@@ -80,8 +80,8 @@ function isHistoryViolation(steps: readonly StoryStep[], violation: StoryStep): 
  * of an fsync is noise, because it is recorded only to work out what a crash loses.
  */
 function isNoise(event: StoryEvent): boolean {
-  // `crashInCall` only schedules a crash. The crash itself appears in the story when it happens.
-  if (event.type === 'fault') return event.fault.type === 'crashInCall';
+  // These faults only schedule a crash. The crash itself appears in the story when it happens.
+  if (event.type === 'fault') return event.fault.type === 'crashInCall' || event.fault.type === 'crashAtPoint';
   if (event.type !== 'did' || event.deed.type !== 'file') return false;
   const { action, path } = event.deed;
   return (
