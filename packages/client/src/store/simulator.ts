@@ -1,5 +1,19 @@
 /** What the client knows of the simulator in `@polder/testing`, which gives each program the global `polder`. */
-import type { BasicStore } from './types.ts';
+import type { Step } from './operations.ts';
+import type { BasicStore, Entry } from './types.ts';
+
+interface ActionDetails {
+  readonly attemptOf?: string;
+  readonly job?: { readonly id: string; readonly data?: unknown };
+  readonly startsStep?: boolean;
+  readonly isLoss?: boolean;
+}
+
+/** Implemented by `TransactionReporter` in `@polder/testing`. */
+export interface TransactionReporter {
+  onRead(key: unknown, entries: readonly Entry[]): void;
+  onCommit(writes: readonly Step[], committing: Promise<{ readonly succeeded: boolean } | null> | null): void;
+}
 
 /** Implemented by `ClientObserver` in `@polder/testing`, which documents each method. */
 interface ClientObserver {

@@ -6,6 +6,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import type { ProgramAction } from '@polder/core/simulation/internal';
 import type { Host } from '../runtime/host.ts';
 import { ProcessClusters } from './process-clusters.ts';
+import { TransactionReporter } from './transaction-reporter.ts';
 
 const STORE_METHODS = ['get', 'range', 'put', 'delete', 'txn', 'watch', 'lease', 'close'] as const;
 type StoreMethod = (typeof STORE_METHODS)[number];

@@ -18,7 +18,10 @@ const UNREPORTED_METHODS = new Set([
   'rateLimit',
   'breakerVotes',
   'schedule',
+  'transact',
 ]);
+/** The methods of a store whose first argument is a key. */
+const KEY_METHODS = new Set(['get', 'put', 'delete']);
 /** A story cuts the middle out of a phrase that is much longer than a call and a result of this length. */
 const MAX_TEXT_LENGTH = 105;
 
@@ -108,21 +111,27 @@ export class ClusterObserver {
     const fullCall = `${name}(${args.map(formatValue).join(', ')})`;
     const call = shorten(fullCall);
     const isRepeated = this.#unknownCalls.delete(fullCall);
-    report({
+    const details = {
       type: 'recipe',
+      topic: fullCall,
+      keys: KEY_METHODS.has(name) && typeof args[0] === 'string' ? [args[0]] : [],
+    } as const;
+    report({
+      ...details,
       data: `calls \`${call}\` on ${member}${isRepeated ? ' again' : ''}`,
       isNotable: isRepeated,
     });
     const onValue = (value: unknown): void =>
       report({
-        type: 'recipe',
+        ...details,
         data: `gets \`${formatResult(value)}\` for \`${call}\` from ${member}`,
+        brief: `gets \`${formatResult(value)}\``,
         isNotable: isRepeated,
       });
     const onError = (error: unknown): never => {
       const isNotable = Object(error).outcome === 'unknown';
       if (isNotable) this.#unknownCalls.add(fullCall);
-      report({ type: 'recipe', data: `sees \`${call}\` on ${member} fail with ${formatError(error)}`, isNotable });
+      report({ ...details, data: `sees \`${call}\` on ${member} fail with ${formatError(error)}`, isNotable });
       throw error;
     };
     let result: unknown;

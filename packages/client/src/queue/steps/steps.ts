@@ -62,7 +62,7 @@ export class Steps implements WaitOwner {
 
   step(name: string, run: (step: StepContext) => unknown): Promise<unknown> {
     const execute = async (): Promise<void> => {
-      const idempotencyKey = `${this.log.workflow.origin}/${encodeURIComponent(name)}`;
+      const idempotencyKey = this.#idempotencyKey(name);
       const step = await this.#call(name, () => run({ idempotencyKey, signal: this.#signal }));
       try {
         await this.log.save(addStep(withJsonValue(step)));
@@ -72,13 +72,15 @@ export class Steps implements WaitOwner {
         throw this.#attempt.failFinally(misuseError(`${problem}. ${error.message}`));
       }
     };
-    return this.#runStep(name, run, () => this.#start(name, execute));
+    return this.#runStep(name, run, () => this.#start('step', name, execute));
   }
 
   transact(name: string, run: (t: Transaction) => unknown): Promise<unknown> {
     const work = async (t: Transaction) => withJsonValue(await this.#call(name, () => run(t)));
     const execute = () => this.log.commit(name, work, this.#signal);
-    return this.#runStep(name, run, () => this.#transactionTurns.run(this.#signal, () => this.#start(name, execute)));
+    return this.#runStep(name, run, () =>
+      this.#transactionTurns.run(this.#signal, () => this.#start('transact', name, execute)),
+    );
   }
 
   /** `describe` is called only if no attempt has stored this wait. Only that write and the delivery count as running. */
@@ -245,22 +247,26 @@ export class Steps implements WaitOwner {
       throw misuseError('A step follows the commit of job.done. Include job.done in the last step.');
   }
 
-  async #start(name: string, execute: () => Promise<void>): Promise<void> {
+  #idempotencyKey(name: string): string {
+    return `${this.log.workflow.origin}/${encodeURIComponent(name)}`;
+  }
+
+  async #start(type: 'step' | 'transact', name: string, execute: () => Promise<void>): Promise<void> {
     this.#checkMayStart();
-    const { id } = this.#attempt.job.payload;
-    const observer = findObserver();
-    observer?.report(`starts step "${name}" of job ${id}`);
+    const reporter = findObserver()?.observeStep(
+      this.#attempt.job.payload.id,
+      name,
+      type === 'step' ? this.#idempotencyKey(name) : null,
+    );
     try {
       await inStepSpan(name, execute);
     } catch (error) {
       // The failure is recorded here too, before the next transaction gets its turn.
       this.#fail(name, error);
-      observer?.report(`fails step "${name}" of job ${id}: ${errorText(error)}`);
+      reporter?.onFailed(errorText(error));
       throw error;
     }
-    observer?.report(
-      `stores step "${name}" of job ${id} with ${JSON.stringify(findStep(this.log.workflow, name)?.value) ?? 'no result'}`,
-    );
+    reporter?.onStored(findStep(this.log.workflow, name)?.value);
   }
 
   /** What a function returns after an abort may come from that abort, and is not its result. */

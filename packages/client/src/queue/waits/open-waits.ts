@@ -125,7 +125,10 @@ export class OpenWaits {
     if (operations !== undefined)
       await log.saveAlone(change).catch((error: unknown) => Promise.reject(explainIfTooLarge(error, wait)));
     else if (findMessage(log.workflow, wait) === undefined) await log.save(change);
-    findObserver()?.report(`starts ${type} "${name}" of job ${this.#attempt.job.payload.id}`);
+    findObserver()?.report(
+      `starts ${type} "${name}" of job ${this.#attempt.job.payload.id}${wait.dueMs === undefined ? '' : ` for ${type === 'sleep' ? '' : 'at most '}${(wait.dueMs - wait.startedMs) / 1_000} s`}`,
+      { startsStep: true },
+    );
     return wait;
   }
 
@@ -223,7 +226,9 @@ export class OpenWaits {
       const isJoinTooLarge = isUnstorableError(error) && results !== undefined;
       throw isJoinTooLarge ? this.#attempt.failFinally(tooLargeJoinError(wait)) : error;
     });
-    findObserver()?.report(`ends ${wait.type} "${name}" of job ${job.payload.id}`);
+    findObserver()?.report(
+      `ends ${wait.type} "${name}" of job ${job.payload.id}${describeEnd(wait, findStep(this.#owner.log.workflow, name)?.value)}`,
+    );
     this.#open.get(wait)?.();
     this.#open.delete(wait);
   }
@@ -256,6 +261,11 @@ export class OpenWaits {
     const { queue, job } = this.#attempt;
     return Math.max(queue.context.clock.wallMs(), parseDueMs(job.entry.sortKey));
   }
+}
+
+function describeEnd({ type }: Wait, value: unknown): string {
+  if (value !== undefined) return ` with ${JSON.stringify(value)}`;
+  return type === 'receive' ? ' by its timeout' : '';
 }
 
 function explainIfTooLarge(error: unknown, { name, children }: Wait): unknown {

@@ -101,8 +101,10 @@ export class AttemptRunner<T> {
     }
     const attempt = new Attempt(this.#queue, job);
     this.#runningAttempts.add(attempt);
-    findObserver()?.report(`works on "${this.#queue.keys.name}": job ${payload.id} starts attempt ${usedCount + 1}`, {
+    const start = claimedJob.entry.waitTypes === undefined ? 'starts' : 'wakes up and replays';
+    findObserver()?.report(`works on "${this.#queue.keys.name}": job ${payload.id} ${start} attempt ${usedCount + 1}`, {
       attemptOf: `${this.#queue.keys.name}/${payload.id}`,
+      job: { id: payload.id, data: [payload.value, payload.workflow?.parent?.id] },
     });
     try {
       return await this.#runAttempt(attempt, startedAt);
@@ -184,7 +186,8 @@ export class AttemptRunner<T> {
   }
 
   /** A suspension charges no attempt, and the job keeps its group's slot (Q16 in SPEC.md). */
-  #suspend({ entry }: ClaimedJob, { dueMs, waitTypes, recheck }: Suspension): Outcome {
+  #suspend({ entry, payload }: ClaimedJob, { dueMs, waitTypes, recheck }: Suspension): Outcome {
+    findObserver()?.report(`suspends job ${payload.id}`);
     const nextEntry = { ...withSortKey(entry, this.#queue.sortKeys.createSuspension(dueMs)), waitTypes };
     return { type: 'requeue', nextEntry, operations: [recheck] };
   }

@@ -3,6 +3,8 @@
  * instead of frames and disk operations.
  */
 
+import type { Json } from './protocol.ts';
+
 /** A line of the user's own program. */
 export interface SourceLine {
   /** The path relative to the working directory. */
@@ -116,6 +118,16 @@ export type ProgramAction<Data = string> =
       readonly data: Data;
       /** Identifies the job or the scheduled run, if an attempt of it starts. */
       readonly attemptOf?: string;
+      /** The job that the action is about. `data` holds what else identifies it, such as its value and its parent. */
+      readonly job?: { readonly id: string; readonly data?: Json };
+      /** The keys that the action reads or writes. */
+      readonly keys?: readonly string[];
+      /** Whether a step or a wait of a job starts. */
+      readonly startsStep?: boolean;
+      /** Connects the start of a step, a call or a transaction with its outcome. */
+      readonly topic?: string;
+      /** A shorter phrase, for a sentence that has already named the `topic`. */
+      readonly brief?: string;
       /** Whether a lease is lost, or something that it protected. */
       readonly isLoss?: boolean;
       /** Who acts instead of the member, such as one of the members of a cluster in its process. */

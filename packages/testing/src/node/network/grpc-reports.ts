@@ -13,7 +13,7 @@ const PROBES = ['MemberList', 'Status'];
 /** The key of etcd's `TxnResponse.succeeded`. It follows the header, and is omitted if false. */
 const SUCCEEDED_KEY = 0x10;
 /** The keys that `job.held`, `job.done`, `add` and `transact` put into the program's own transactions. */
-const RECIPE_KEY = /\bqueues\/[^/]+\/(?:\.v3|ids|turns)\/|\bpolder\/once\//;
+export const RECIPE_KEY = /\bqueues\/[^/]+\/(?:\.v3|ids|turns)\/|\bpolder\/once\//;
 
 export function reportGrpcCall(stream: ClientHttp2Stream, peer: string, path: string, report: ReportAction): void {
   const line = path.slice(path.lastIndexOf('/') + 1);

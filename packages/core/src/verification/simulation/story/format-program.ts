@@ -8,6 +8,7 @@ import { formatList } from '../../../base/format-list.ts';
 import { formatDuration, formatMilliseconds, plural, toPrintable } from '../../checkers/drawing/describe.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Json } from '../protocol.ts';
+import { getRecipe, type NarrowedStory, narrowToCulprits } from './culprits.ts';
 import { capitalize, describeChanges, formatOperation, formatProtocolSteps, type StoryMoment } from './format.ts';
 import { findMentions } from './mentions.ts';
 import { hasProgramActions } from './program-slice.ts';
@@ -19,6 +20,8 @@ type ActionOfType<Type extends ProgramAction['type']> = Extract<ProgramAction, {
 /** A message that takes longer than this was delayed by something, such as a lost frame or a paused member. */
 const LATE_THRESHOLD_US = 20_000;
 const MAX_JSON_CHARACTERS = 400;
+/** Enough for a job with as many steps as a queue allows, and several attempts. */
+const MAX_CULPRIT_ENTRIES = 500;
 
 interface ReportEntry extends StoryMoment {
   /** The text without durations, used to detect recurring entries. Null if the entry is never collapsed. */
@@ -28,6 +31,8 @@ interface ReportEntry extends StoryMoment {
   readonly isFault: boolean;
   /** Whether the entry is about a lost lease, an unknown outcome, a leader, or a job that started more than once. */
   readonly isNotable?: boolean;
+  /** Whether the entry is about the job or the operation that the violation names. */
+  readonly isCulprit: boolean;
   readonly lines: readonly SourceLine[];
 }
 
@@ -49,7 +54,36 @@ export function narrateStory(
  * finite.
  */
 function formatProgramSteps(steps: readonly StoryStep[], maxEntries: number): ReportEntry[] {
-  const entries = groupIntoEntries(steps);
+  const narrowed = maxEntries === Number.POSITIVE_INFINITY ? null : narrowToCulprits(steps);
+  return narrowed === null
+    ? abridgeEntries(groupIntoEntries(steps), steps, maxEntries)
+    : formatNarrowed(narrowed, maxEntries);
+}
+
+/** The culprits' entries do not count towards `maxEntries`, unless a culprit loops. */
+function formatNarrowed(story: NarrowedStory, maxEntries: number): ReportEntry[] {
+  const allEntries = groupIntoEntries(story.steps, story);
+  const culpritCount = allEntries.filter(({ isCulprit }) => isCulprit).length;
+  const collapsed = collapseRecurring(
+    allEntries.map((entry) => (entry.isCulprit || entry.isFault ? { ...entry, dedupText: null } : entry)),
+    (entry) => keyIgnoringValues({ ...entry, origin: '' }),
+  );
+  const entries =
+    culpritCount > MAX_CULPRIT_ENTRIES
+      ? abridgeEntries(allEntries, story.steps, maxEntries)
+      : omitMiddle(
+          collapsed.map((entry) => (entry.isCulprit ? { ...entry, isNotable: true } : entry)),
+          maxEntries + culpritCount,
+        );
+  const counts = (['job', 'operation'] as const).flatMap((type) => {
+    const count = story.threads.filter((thread) => thread.type === type && !story.culprits.has(thread)).length;
+    return count === 0 ? [] : plural(count, `other ${type}`);
+  });
+  const note = counts.length === 0 ? '' : ` The story leaves out ${formatList(counts)}.`;
+  return entries.map((entry) => (entry === entries.at(-1) ? { ...entry, text: entry.text + note } : entry));
+}
+
+function abridgeEntries(entries: ReportEntry[], steps: readonly StoryStep[], maxEntries: number): ReportEntry[] {
   const notable = new Set(entries.filter(({ isNotable }) => isNotable).slice(-maxEntries));
   const allEntries = entries.map((entry) =>
     entry.isFault || notable.has(entry) ? { ...entry, dedupText: null } : { ...entry, isNotable: false },
@@ -68,11 +102,12 @@ function formatProgramSteps(steps: readonly StoryStep[], maxEntries: number): Re
     );
     visibleEntries = collapseRecurring(keptEntries, keyIgnoringValues);
   }
-  return visibleEntries.length > maxEntries ? omitMiddle(visibleEntries, maxEntries) : visibleEntries;
+  return omitMiddle(visibleEntries, maxEntries);
 }
 
 /** Keeps the faults and the notable entries. The first and last other entries get what remains of `maxEntries`. */
-function omitMiddle(entries: readonly ReportEntry[], maxEntries: number): ReportEntry[] {
+function omitMiddle(entries: ReportEntry[], maxEntries: number): ReportEntry[] {
+  if (entries.length <= maxEntries) return entries;
   const others = entries.filter(({ isFault, isNotable }) => !isFault && isNotable !== true);
   const keptCount = Math.max(maxEntries - (entries.length - others.length), Math.ceil(maxEntries / 4));
   const omitted = others.slice(keptCount >> 2, (keptCount >> 2) - keptCount);
@@ -97,12 +132,18 @@ export function formatLocation({ file, line }: SourceLine): string {
 
 // ── Entries ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-function groupIntoEntries(steps: readonly StoryStep[]): ReportEntry[] {
+/** In a narrowed `story`, an entry lasts as long as its thread goes on undisturbed, up to the thread's next step or wait. */
+function groupIntoEntries(steps: readonly StoryStep[], story?: NarrowedStory): ReportEntry[] {
+  const belongsTo = (group: readonly [StoryStep, ...StoryStep[]], step: StoryStep): boolean => {
+    const thread = story?.threadOf(step);
+    if (thread !== story?.threadOf(group[0])) return false;
+    return thread === undefined ? belongsToSameEntry(group, step) : continuesThread(group, step);
+  };
   const groups: [StoryStep, ...StoryStep[]][] = [];
   for (const step of steps) {
     if (step.event.type === 'did' && isRedundant(step.event)) continue;
     const group = groups.at(-1);
-    if (group !== undefined && belongsToSameEntry(group, step)) group.push(step);
+    if (group !== undefined && belongsTo(group, step)) group.push(step);
     else groups.push([step]);
   }
   const repeatedJobs = findRepeatedJobs(steps);
@@ -117,6 +158,7 @@ function groupIntoEntries(steps: readonly StoryStep[]): ReportEntry[] {
       : (formatOtherStep(first) ?? formatProtocolSteps(group)[0]?.text ?? '');
     const dedupText = isProgramStep(first) ? formatActions(group, () => '') : null;
     const lines = group.flatMap(({ event }) => ('lines' in event ? event.lines : []));
+    const thread = story?.threadOf(first);
     const origin = group.map(describeOrigin).join();
     return {
       atUs: first.atUs,
@@ -126,6 +168,7 @@ function groupIntoEntries(steps: readonly StoryStep[]): ReportEntry[] {
       lines,
       isFault: group.some(isFaultStep),
       isNotable: group.some(isNotable),
+      isCulprit: thread !== undefined && story?.culprits.has(thread) === true,
     };
   });
 }
@@ -170,6 +213,13 @@ function belongsToSameEntry(group: readonly [StoryStep, ...StoryStep[]], next: S
   return actionStep === undefined ? !next.event.byClient : formatSubject(actionStep) === formatSubject(next);
 }
 
+function continuesThread(group: readonly [StoryStep, ...StoryStep[]], next: StoryStep): boolean {
+  const [first] = group;
+  if (first.event.type !== 'did' || next.event.type !== 'did' || beginsEntry(next.event.deed)) return false;
+  if (formatSubject(first) !== formatSubject(next)) return false;
+  return getRecipe(next)?.startsStep !== true || group.every((step) => getRecipe(step)?.attemptOf !== undefined);
+}
+
 function beginsEntry(action: ProgramAction): boolean {
   if (action.type === 'recipe') return action.attemptOf !== undefined;
   return action.type === 'timer' && action.action === 'expire';
@@ -186,7 +236,7 @@ function formatSubject({ member, event }: StoryStep): string {
 /** Formats the actions of one entry. `formatDelay` formats the latency of a late message. */
 function formatActions(steps: readonly StoryStep[], formatDelay: (us: number) => string = formatDuration): string {
   let [receivedRequestLine, lastCallChain]: string[] = [];
-  const parts = steps.flatMap(({ event }) => {
+  const parts = steps.flatMap(({ event }, index) => {
     if (event.type === 'leads') return event.leads ? 'becomes the leader' : 'stops leading';
     if (event.type === 'changed') {
       const initialization = event.changes.find(({ field, before }) => field === '' && before === null);
@@ -198,6 +248,8 @@ function formatActions(steps: readonly StoryStep[], formatDelay: (us: number) =>
     // Avoid repetition. If a request is answered immediately, name it only once. If a source line causes several
     // actions, cite it only once.
     if (event.deed.type === 'request' && event.deed.action === 'receive') receivedRequestLine = event.deed.line;
+    const briefPhrase = formatBriefly(event, steps.slice(0, index));
+    if (briefPhrase !== null) return briefPhrase;
     const callChain = formatCallChain(event.lines);
     const isNewCallChain = callChain !== lastCallChain;
     lastCallChain = callChain;
@@ -205,6 +257,21 @@ function formatActions(steps: readonly StoryStep[], formatDelay: (us: number) =>
   });
   const subject = steps.find(({ event }) => event.type === 'did') ?? (steps[0] as StoryStep);
   return `${formatSubject(subject)} ${formatList(parts)}.`;
+}
+
+/** Returns a short phrase for the outcome of something that the same entry has begun, or null. */
+function formatBriefly({ deed, tookUs }: ActionEvent, earlierSteps: readonly StoryStep[]): string | null {
+  if (deed.type === 'recipe' && deed.brief !== undefined)
+    return earlierSteps.some((step) => getRecipe(step)?.topic === deed.topic) ? toPrintable(deed.brief) : null;
+  const previous = earlierSteps.at(-1)?.event;
+  if (previous?.type !== 'did') return null;
+  const isPromptResponse =
+    deed.type === 'response' &&
+    deed.action === 'receive' &&
+    deed.error === undefined &&
+    (tookUs ?? 0) < LATE_THRESHOLD_US;
+  if (!isPromptResponse || previous.deed.type !== 'request' || previous.deed.line !== deed.line) return null;
+  return `gets ${deed.status}${deed.data === '' ? '' : ` ${formatData(deed.data)}`}`;
 }
 
 /** Formats client operations and data lost in a crash. Returns null for steps that `formatProtocolSteps` handles. */

@@ -1,0 +1,212 @@
+/**
+ * Narrows a program's story to the job or the key that its violation names.
+ *
+ * A *thread* is a job with all its attempts, a client's operation, or the handling of another request. Its steps may be
+ * at several members. A *culprit* is a thread that the story tells in full.
+ */
+import type { ProgramAction } from '../program-action.ts';
+import type { Json } from '../protocol.ts';
+import { isFaultStep, type StoryStep } from './step.ts';
+
+export interface Thread {
+  readonly type: 'job' | 'operation' | 'request';
+  readonly steps: StoryStep[];
+}
+
+export interface NarrowedStory {
+  readonly steps: readonly StoryStep[];
+  /** All threads of the run, including those of which no step is left. */
+  readonly threads: readonly Thread[];
+  readonly culprits: ReadonlySet<Thread>;
+  readonly threadOf: (step: StoryStep) => Thread | undefined;
+}
+
+type Recipe = Extract<ProgramAction, { type: 'recipe' }>;
+
+const WORD_CHARACTER = /[\p{L}\p{N}_-]/u;
+
+/** Returns null if the violation names neither a job nor a key of the story. */
+export function narrowToCulprits(steps: readonly StoryStep[]): NarrowedStory | null {
+  const violation = steps.at(-1);
+  if (violation?.event.type !== 'violation') return null;
+  const names = findNames(steps, violation.event.sentence);
+  if (names.length === 0) return null;
+  const isNamed = (text: string): boolean => names.some((name) => mentions(text, name));
+  const mentionsName = (step: StoryStep): boolean => listSubjects(step).some(isNamed);
+
+  const threadsById = assignThreads(steps);
+  const threadOf = ({ id }: StoryStep): Thread | undefined => threadsById.get(id);
+  const threads = [...new Set(threadsById.values())];
+  const involved = threads.filter((thread) => thread.type !== 'request' && thread.steps.some(mentionsName));
+  const suspects = findSuspects(involved, isNamed, mentionsName);
+  const culprits = new Set(suspects.length > 0 ? suspects : involved);
+  if (violation.event.isExact === true)
+    for (const [id, thread] of threadsById) if (violation.causes.includes(id)) culprits.add(thread);
+
+  const toldSteps = new Map<StoryStep, StoryStep>();
+  for (const thread of threads) {
+    const selected = culprits.has(thread) ? omitEchoes(thread) : listMentions(thread, mentionsName);
+    const cited = culprits.has(thread) ? findCitedSteps(selected) : new Set<StoryStep>();
+    for (const step of selected) toldSteps.set(step, withSourceLines(step, cited.has(step) ? 1 : 0));
+  }
+  const firstId = Math.min(...[...culprits].map((thread) => thread.steps[0]?.id ?? 0));
+  const actingMembers = new Set(steps.flatMap(({ member, event }) => (event.type === 'did' ? member : [])));
+  const tell = (step: StoryStep): StoryStep | undefined => {
+    const { id, member, event } = step;
+    if (event.type === 'changed') {
+      // An exposed state mostly holds the data of all jobs, and that of a quiet host only repeats it.
+      const changes = actingMembers.has(member) ? event.changes.filter(({ field }) => isNamed(field)) : [];
+      return changes.length === 0 ? undefined : { ...step, event: { ...event, changes } };
+    }
+    if (toldSteps.has(step)) return toldSteps.get(step);
+    if (isFaultStep(step) || step === violation) return step;
+    const isTold = threadsById.has(id) ? id > firstId && isIncident(step) : id > firstId || mentionsName(step);
+    return isTold ? withSourceLines(step, isCall(step) ? 1 : 0) : undefined;
+  };
+  return { steps: steps.flatMap((step) => tell(step) ?? []), threadOf, culprits, threads };
+}
+
+export function getRecipe({ event }: StoryStep): Recipe | undefined {
+  return event.type === 'did' && event.deed.type === 'recipe' ? event.deed : undefined;
+}
+
+/** Returns the ids, keys and ends of keys in the sentence. Without any, a value of a job may stand for that job. */
+function findNames(steps: readonly StoryStep[], sentence: string): string[] {
+  const recipes = steps.flatMap((step) => getRecipe(step) ?? []);
+  const findMentioned = (candidates: readonly string[]): string[] =>
+    [...new Set(candidates)].filter((candidate) => mentions(sentence, candidate));
+  const keys = [...new Set(recipes.flatMap(({ keys = [] }) => keys))];
+  const names = findMentioned([
+    ...recipes.flatMap(({ job }) => job?.id ?? []),
+    ...keys.map((key) => (mentions(sentence, key) ? key : key.slice(key.lastIndexOf('/') + 1))),
+  ]);
+  return names.length > 0 ? names : findMentioned(recipes.flatMap(({ job }) => listLeaves(job?.data ?? null)));
+}
+
+/**
+ * Returns the threads that are named, and the jobs that come back to a name in another attempt. The other threads only
+ * use a key, as every order uses a counter.
+ */
+function findSuspects(
+  threads: readonly Thread[],
+  isNamed: (text: string) => boolean,
+  mentionsName: (step: StoryStep) => boolean,
+): Thread[] {
+  return threads.filter(({ steps }) => {
+    if (steps.some((step) => listIdentities(step).some(isNamed))) return true;
+    let attemptCount = 0;
+    const attempts = steps.flatMap((step) => {
+      if (getRecipe(step)?.attemptOf !== undefined) attemptCount++;
+      return mentionsName(step) ? attemptCount : [];
+    });
+    return new Set(attempts).size > 1;
+  });
+}
+
+/** Returns the thread of each step that has one, by the step's id. */
+function assignThreads(steps: readonly StoryStep[]): Map<number, Thread> {
+  const threadsByName = new Map<string, Thread>();
+  const threadsById = new Map<number, Thread>();
+  const findThread = ({ id, asked, causes, event }: StoryStep): Thread | undefined => {
+    const open = (type: Thread['type'], name: string | number): Thread => {
+      const thread = threadsByName.get(`${type} ${name}`) ?? { type, steps: [] };
+      threadsByName.set(`${type} ${name}`, thread);
+      return thread;
+    };
+    if (event.type === 'did' && event.attemptOf !== undefined) return open('job', event.attemptOf);
+    if (asked >= 0) return open('operation', asked);
+    if (event.type !== 'did') return undefined;
+    if (event.deed.type === 'request' && event.deed.action === 'receive' && event.sent < 0) return open('request', id);
+    return causes.map((cause) => threadsById.get(cause)).find((thread) => thread?.type === 'request');
+  };
+  for (const step of steps) {
+    const thread = findThread(step);
+    if (thread === undefined) continue;
+    thread.steps.push(step);
+    threadsById.set(step.id, thread);
+  }
+  return threadsById;
+}
+
+/** Leaves out the server's side of each HTTP exchange with its timers, because the client's side says the same. */
+function omitEchoes({ steps }: Thread): StoryStep[] {
+  let ownMember = steps[0]?.member;
+  return steps.filter((step) => {
+    if (getRecipe(step)?.attemptOf !== undefined) ownMember = step.member;
+    if (step.event.type !== 'did') return true;
+    const { deed } = step.event;
+    if (deed.type === 'request') return deed.action === 'send';
+    if (deed.type === 'response') return deed.action === 'receive';
+    return deed.type !== 'timer' || step.member === ownMember;
+  });
+}
+
+/** Returns the actions of a folded thread that use a name, each with the start of the step in which it happens. */
+function listMentions({ steps }: Thread, mentionsName: (step: StoryStep) => boolean): StoryStep[] {
+  let stepStart: StoryStep | undefined;
+  return steps.flatMap((step) => {
+    if (getRecipe(step)?.startsStep === true) stepStart = step;
+    return step.event.type === 'did' && mentionsName(step) ? [stepStart ?? step, step] : [];
+  });
+}
+
+/** Returns the calls that get a source line. Of a job's step that runs only once, that is just its start. */
+function findCitedSteps(steps: readonly StoryStep[]): Set<StoryStep> {
+  const topics = steps.flatMap((step) => (getRecipe(step)?.startsStep === true ? [getRecipe(step)?.topic] : []));
+  let routineTopic: string | undefined;
+  const isCited = (step: StoryStep): boolean => {
+    const { startsStep = false, topic, attemptOf } = getRecipe(step) ?? {};
+    if (startsStep) routineTopic = topics.indexOf(topic) === topics.lastIndexOf(topic) ? topic : undefined;
+    else if (topic === routineTopic || attemptOf !== undefined) routineTopic = undefined;
+    return startsStep || (routineTopic === undefined && isCall(step));
+  };
+  return new Set(steps.filter(isCited));
+}
+
+/** Whether the step is something that the program's own code asks for, rather than an outcome. */
+function isCall({ event }: StoryStep): boolean {
+  if (event.type !== 'did') return false;
+  const { deed } = event;
+  if (deed.type !== 'recipe') return deed.type !== 'response';
+  return deed.brief === undefined && (deed.keys ?? deed.job) !== undefined;
+}
+
+function withSourceLines(step: StoryStep, count: number): StoryStep {
+  const { event } = step;
+  return event.type === 'did' ? { ...step, event: { ...event, lines: event.lines.slice(0, count) } } : step;
+}
+
+/** Whether the step may affect every thread of its member. */
+function isIncident({ event }: StoryStep): boolean {
+  if (event.type !== 'did') return event.type === 'leads';
+  const { deed } = event;
+  return deed.type === 'exit' || deed.type === 'throw' || (deed.type === 'recipe' && deed.isLoss === true);
+}
+
+/** Returns the texts by which a violation can name the step's job or operation. */
+function listIdentities(step: StoryStep): string[] {
+  if (step.event.type === 'asked') return listLeaves([step.event.operation.key, step.event.operation.value] as Json);
+  const job = getRecipe(step)?.job;
+  return job === undefined ? [] : [job.id, ...listLeaves(job.data ?? null)];
+}
+
+/** Returns the texts that say what a step is about. A response is not among them, because it may list all jobs. */
+function listSubjects(step: StoryStep): string[] {
+  const deed = step.event.type === 'did' ? step.event.deed : undefined;
+  if (deed?.type === 'request') return [deed.line, deed.data];
+  if (deed?.type === 'print' || deed?.type === 'command') return [deed.data];
+  return [...listIdentities(step), ...(getRecipe(step)?.keys ?? [])];
+}
+
+function listLeaves(value: Json): string[] {
+  if (typeof value === 'string' || typeof value === 'number') return [String(value)];
+  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(listLeaves) : [];
+}
+
+/** Whether `name` occurs in `text` as a whole word. */
+function mentions(text: string, name: string): boolean {
+  if (name === '') return false;
+  for (let index = text.indexOf(name); index >= 0; index = text.indexOf(name, index + 1))
+    if (!WORD_CHARACTER.test(text.charAt(index - 1) + text.charAt(index + name.length))) return true;
+  return false;
+}
