@@ -117,7 +117,7 @@ test('a shortened story of a job that pays twice has the faults, the lost lease 
     expect(text).toContain(`Put \`paid/${id}/${attempt} `);
   }
   expect(text).toContain('the lease is lost');
-  expect(text).toContain('moments left out');
+  expect(text).toMatch(/leaves out \d+ other jobs/);
   expect(text.match(/is paused/g)).toHaveLength(story.filter(({ event }) => event.fault?.type === 'pause').length);
   expect(text).not.toMatch(/queues\/|Lease|Txn|Watch/);
 });

@@ -1,0 +1,165 @@
+/** Jobs with an embedded member in the simulator: where crashes hit them, and what their stories keep. */
+import { symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { temporaryDirectory } from '@polder/test-support/directories';
+import { root } from '@polder/test-support/tree';
+import { check, crash, formatStory, narrateRun, play, program, scenario, seconds } from '@polder/testing';
+import { describe, expect, test } from 'vitest';
+
+const PROLOGUE = `
+  import { inProcess } from '@polder/client';
+  import { startMember } from '@polder/server';
+  const member = await startMember({ dataDirectory: 'data' });
+  const store = inProcess(member);
+  const orders = store.queue('orders');
+  const call = async (path) => void (await fetch('http://partner' + path));
+  const options = { ttl: '1s', retry: () => '1ms', attempts: 50 };`;
+const PARTNER = `
+  import { createServer } from 'node:http';
+  const calls = [];
+  globalThis.polder.expose(() => ({ calls }));
+  createServer(({ url }, response) => response.end(void calls.push(url))).listen(80);`;
+
+function loadService(source: string, options = {}) {
+  const folder = temporaryDirectory();
+  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
+  writeFileSync(join(folder, 'main.mjs'), PROLOGUE + source);
+  writeFileSync(join(folder, 'partner.mjs'), PARTNER);
+  const hosts = { partner: { file: join(folder, 'partner.mjs'), reliable: true } };
+  return program(join(folder, 'main.mjs'), { members: 1, hosts, operation: () => null, ...options });
+}
+
+/** Returns the story of a run that fails with `sentence` when the service calls `/end`. */
+async function tell(source: string, sentence: string): Promise<string> {
+  const holds = (_, { partner }) => partner?.calls.includes('/end') !== true || sentence;
+  const replicas = await loadService(source, { always: [{ name: 'Books', holds }] });
+  const { story } = await narrateRun(scenario({ replicas, faultPhaseUs: seconds(30) }), 1);
+  return formatStory(story, { members: 2, widthColumns: 2_000 });
+}
+
+describe('crash()', () => {
+  const SERVICE = `
+    setInterval(() => orders.add(null).catch(() => {}), 300);
+    store.schedule('report', () => call('/report'), { every: '500ms', ttl: '1s' }).catch(() => {});
+    await orders.work(async (job) => {
+      await job.step('charge', () => call('/charge'));
+      await job.sleep('rest', '100ms');
+    }, options);`;
+  const createScenario = async (fault) =>
+    scenario({ replicas: await loadService(SERVICE), timeScaleUs: seconds(0.5), faultPhaseUs: seconds(12) })
+      .faults(fault)
+      .check(check('Never', () => ({ result: 'invalid', sentence: 'the run has ended' })));
+
+  test('hits steps, handlers, suspensions, wake-ups and scheduled runs, and still crashes at random times', async () => {
+    const crashing = await createScenario(crash());
+    const missing = new Set([
+      /^has run step "charge" of job .*, but not stored it$/,
+      /^has run the handler of job .*, but not completed the job$/,
+      /^has reached the suspension of job .*, but not stored it$/,
+      /^has woken from sleep "rest" of job .*, but not stored its end$/,
+      /^has finished the run of "schedules\/report" .*, but not recorded it$/,
+      /^unaimed$/,
+    ]);
+    for (let seed = 1; seed <= 8 && missing.size > 0; seed++) {
+      const { story } = await narrateRun(crashing, seed);
+      for (const { atUs } of story.filter(({ event }) => event.fault?.type === 'crash')) {
+        const phrase = story.findLast((step) => step.atUs === atUs && step.event.deed)?.event.deed.data ?? 'unaimed';
+        for (const pattern of missing) if (pattern.test(phrase)) missing.delete(pattern);
+      }
+    }
+    expect([...missing]).toEqual([]);
+  });
+
+  test('aims at nothing if targeted is false', async () => {
+    const { faults } = await play(await createScenario(crash({ targeted: false })), 1);
+    expect(Object.keys(faults)).toContain('crash');
+    expect(Object.keys(faults)).not.toContain('crashAtPoint');
+  });
+});
+
+describe('a story', () => {
+  const picking = (jobs: string) => `
+    await orders.addAll(${jobs});
+    let doneCount = 0;
+    await orders.work(async (job) => {
+      for (let item = 1; item <= 70; item++)
+        await job.step('pick-' + item, async () => {
+          await call('/' + job.value.order + '/' + item);
+          if (job.value.order === 'o2' && item === 7 && job.attempt === 1) throw new Error('no answer');
+        });
+      await job.receive('packed', { timeout: '1s' });
+      if (++doneCount === 3) await call('/end');
+    }, { ...options, concurrency: 3 });`;
+
+  test.each([
+    ['id', "['o1', 'o2', 'o22'].map((order) => ({ id: order, value: { order } }))"],
+    ['value', "['o1', 'o2', 'o22'].map((order) => ({ value: { order } }))"],
+  ])('keeps every attempt, step and wait of the job whose %s is named, and no other job', async (_, jobs) => {
+    const text = await tell(picking(jobs), 'o2 has an item too many');
+    const items = Array.from({ length: 70 }, (_, index) => index + 1).toSpliced(7, 0, 7);
+    expect(text.match(/(?<=sends GET )\/o\d+\/\d+/g)).toEqual(items.map((item) => `/o2/${item}`));
+    expect(text).toMatch(/fails: no answer.*starts attempt 2.*starts receive "packed".*wakes up.*by its timeout/s);
+    const keys = text.match(/(?<=idempotency key `)[^`]*\/pick-7(?=`)/g);
+    expect(keys).toEqual([expect.any(String), keys?.[0]]);
+    expect(text).toContain('leaves out 2 other jobs');
+  });
+
+  test('about a key tells of the job that wrote it in two attempts, and folds the writes of the others', async () => {
+    const text = await tell(
+      `await orders.addAll(Array.from({ length: 30 }, (_, index) => ({ id: 'o' + index, value: null })));
+      let doneCount = 0;
+      await orders.work(async (job) => {
+        await store.transact(async (t) => t.put('stock/lamps', String(Number((await t.get('stock/lamps'))?.text ?? 0) - 1)));
+        if (job.id === 'o12' && job.attempt === 1) throw new Error('no answer');
+        await call('/ship/' + job.id);
+        if (++doneCount === 30) await call('/end');
+      }, options);`,
+      'stock/lamps is -31 after 30 orders',
+    );
+    expect(text.match(/job \w+ starts attempt \d/g)).toEqual(['job o12 starts attempt 1', 'job o12 starts attempt 2']);
+    expect(text).toContain('in a transaction reads stock/lamps (`-12`) and writes stock/lamps = `-13` (');
+    expect(text.match(/\/ship\/o\d+/g)).toEqual(['/ship/o12']);
+    expect(text.split('\n').length).toBeLessThan(20);
+  });
+
+  test('tells which attempt of a transaction had a conflict, and omits the keys of the queue', async () => {
+    const text = await tell(
+      `await store.put('old', '1');
+      let isFirst = true;
+      await store.transact(async (t) => {
+        await t.range({ prefix: 'ol' });
+        if (isFirst) await store.put('older', '2').then(() => (isFirst = false));
+        t.delete('old');
+        await orders.add(null, { id: 'o1', transaction: t });
+      });
+      await call('/end');`,
+      'the books are wrong',
+    );
+    expect(text).toMatch(
+      /reads the keys under ol \(1\) and writes a deletion of old.*has a conflict.*under ol \(2\).*commits/s,
+    );
+    expect(text).not.toContain('queues/');
+  });
+});
+
+test('invariants and checks get the states of hosts by name', async () => {
+  const replicas = await loadService("await call('/hello');", {
+    settled: (_, { partner }) => (partner?.calls.length === 1 ? null : 'no call'),
+  });
+  const named = scenario({ replicas, faultPhaseUs: 0 })
+    .eventually('it has called', { withinUs: seconds(10) })
+    .check(
+      check('Named', (_history, _model, _states, hosts) => ({ result: 'invalid', sentence: JSON.stringify(hosts) })),
+    );
+  expect((await play(named, 1)).violation?.sentence).toBe('{"partner":{"calls":["/hello"]}}');
+});
+
+test("exposing a member's health and status does not change the run", async () => {
+  const playWith = async (state: string) => {
+    const settled = ([exposed]) => (exposed?.hasLeader ? null : 'there is no leader');
+    const replicas = await loadService(`globalThis.polder.expose(() => (${state}));`, { settled });
+    return play(scenario({ replicas, faultPhaseUs: seconds(3) }).eventually('it leads', { withinUs: seconds(1) }), 1);
+  };
+  const { hash } = await playWith('{ hasLeader: true }');
+  expect(await playWith('{ ...member.health(), ...member.status() }')).toMatchObject({ hash, violation: null });
+});
