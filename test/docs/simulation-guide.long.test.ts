@@ -13,6 +13,7 @@ import type { AnyScenario } from '../system/stories.test-support.ts';
 const folder = join(root, 'test/dist/simulation-guide');
 const guide = ['a-service', 'a-protocol', 'with-a-cluster']
   .map((name) => readRepoFile(`docs/guides/testing-${name}.md`))
+  .concat(readRepoFile('docs/guides/workflows.md'))
   .join('');
 
 afterAll(() => rm(folder, { recursive: true, force: true }));
@@ -85,6 +86,19 @@ test('the ten-line test finds the lost update, and passes after the fix', async 
   const [, fixedQuery = ''] = /^Repair it with `(.*?)`/m.exec(guide) ?? [];
   await writeFile(join(cwd, 'bank.js'), bank.replace('SELECT balance FROM account', fixedQuery));
   expect(await runNodeTest(cwd, 'bank.test.js')).toContain('# pass 1\n# fail 0\n');
+});
+
+test('the workflow sleeps for a day and times out after a week, but not if only five days pass', async () => {
+  const [workflow = '', mail = '', source = ''] = extractBlocks('Test a workflow');
+  const load = (name: string, text: string) =>
+    loadScenario(name, { 'expenses.js': workflow, 'mail.js': mail, 'expenses.scenario.js': text });
+  const seeds = seedCount({ sample: 1, full: 5 });
+  expect(await run(await load('workflow', source), { seeds })).toMatchObject({ violations: [] });
+  const { story } = await narrateRun(await load('hasty', source.replace('10 * day', '5 * day')), 1);
+  expect(story.at(-1)?.event).toMatchObject({ rule: 'Liveness', sentence: expect.stringMatching(/sent: \/reminder$/) });
+  const text = formatStory(story, { members: 3, widthColumns: 2_000 });
+  expect(text.match(/(?<=All members stand still for )\d+/g)).toEqual(['24', '24', '24', '24', '23']);
+  expect(text).toMatch(/starts sleep "patience".*stand still.*wakes up.*GET \/reminder.*starts receive "approval"/s);
 });
 
 describe('the Node service', () => {
