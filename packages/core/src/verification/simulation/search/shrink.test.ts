@@ -25,11 +25,14 @@ const ORIGINAL: Trace = {
     ...Array.from({ length: 50 }, (_, n) => order(n)),
     ...[5.5, 15.5, 35.5].map((seconds) => faultAt(seconds, { type: 'crash', member: 3, power: false })),
     faultAt(20.5, { type: 'crashInCall', member: 1, step: 1, power: false }),
+    faultAt(30.5, { type: 'crashAtPoint', members: [1, 2], point: 'charge', power: false }),
   ].sort((a, b) => a.atUs - b.atUs),
   frames: [],
   violation: null,
   hashes: [],
 };
+
+const EXPENSIVE_REPORT = { events: 30_000, trace: null, history: [{ type: 'ok', time: SECOND_US }] };
 
 const findOrder = ({ script }: Trace, value: string): ScriptStep | undefined =>
   script.find((step) => step.do === 'operation' && step.operation.value === value);
@@ -39,11 +42,11 @@ function shrinkExpensive(sentence: string, isFailing: (trace: Trace) => boolean,
   const replay = (trace: Trace): RunReport => {
     const faultTimes = trace.script.flatMap(({ atUs, ...step }) => {
       if (step.do !== 'fault') return [];
-      const isArmed = step.fault.type === 'crashInCall';
-      return [isArmed ? { atUs: atUs + 1, fault: { ...step.fault, type: 'crash' } } : { atUs, fault: step.fault }];
+      if (step.fault.type === 'crash') return [{ atUs, fault: step.fault }];
+      return [{ atUs: atUs + 1, fault: { type: 'crash', member: 1, power: false } }];
     });
     const violation = trace === ORIGINAL || isFailing(trace) ? { rule: 'Once', sentence, atUs: trace.troubleUs } : null;
-    return { events: 30_000, simulatedUs: trace.troubleUs, trace: null, faultTimes, violation } as unknown as RunReport;
+    return { ...EXPENSIVE_REPORT, simulatedUs: trace.troubleUs, faultTimes, violation } as unknown as RunReport;
   };
   const replayed: Trace[] = [];
   const search = createShrinkSearch(ORIGINAL, { report: replay(ORIGINAL), ...options });
@@ -58,6 +61,7 @@ describe('shrinking an expensive run', () => {
     const { steps, replayed } = shrinkExpensive('o12 is lost', (trace) => findOrder(trace, 'o12') !== undefined);
     expect(steps).toEqual(['o12']);
     expect(replayed.filter(({ script }) => script.length > 1)).toEqual([]);
+    expect(replayed[0]?.script[0]?.atUs).toBe(SECOND_US);
     expect(replayed.length).toBeLessThan(10);
   });
 
@@ -75,6 +79,13 @@ describe('shrinking an expensive run', () => {
     expect(replayed.filter(({ script }) => script.length > 4)).toEqual([]);
   });
 
+  it('arms a crash at a named point before the operation that it must hit', () => {
+    const isHit = (trace: Trace): boolean => trace.script[0]?.do === 'fault' && findOrder(trace, 'o29') !== undefined;
+    const { steps, replayed } = shrinkExpensive('o29 was charged twice', isHit);
+    expect(steps).toEqual([expect.objectContaining({ point: 'charge' }), 'o29']);
+    expect(replayed.filter(({ script }) => script.length > 2)).toEqual([]);
+  });
+
   const needsTwoOrders = (trace: Trace): boolean => ['o7', 'o41'].every((id) => findOrder(trace, id) !== undefined);
 
   it('falls back to delta debugging, and replays no candidate twice', () => {
@@ -86,12 +97,11 @@ describe('shrinking an expensive run', () => {
 
   it('checks that the original still fails if no guess does', () => {
     const search = createShrinkSearch(ORIGINAL, {
-      report: { events: 30_000, trace: null, faultTimes: [], violation: { rule: 'Once' } } as unknown as RunReport,
+      report: { ...EXPENSIVE_REPORT, faultTimes: [], violation: { rule: 'Once' } } as unknown as RunReport,
     });
-    expect(search.next().value).toBe(ORIGINAL);
-    expect(() => search.next({ violation: null } as RunReport)).toThrow(
-      expect.objectContaining({ code: 'NothingToShrink' }),
-    );
+    expect(() => {
+      while (search.next({ violation: null } as RunReport).done !== true);
+    }).toThrow(expect.objectContaining({ code: 'NothingToShrink' }));
   });
 
   it('announces each candidate, and is not affected by how far the caller looks ahead', () => {
