@@ -19,5 +19,8 @@ export function isSharedFile(path: string): boolean {
 
 /** Returns a stub that yields the real process's module, or null if each process must load the file for itself. */
 export function findSharedModule(file: string): Stub | null {
-  return isSharedFile(file) ? () => requireReal(file) : null;
+  if (!isSharedFile(file)) return null;
+  // Static imports are resolved before any run. Loading now keeps a program's changes to built-ins out of the module.
+  const exports: unknown = requireReal(file);
+  return () => exports;
 }
