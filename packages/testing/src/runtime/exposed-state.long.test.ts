@@ -97,21 +97,30 @@ describe('an invariant', () => {
   });
 });
 
-it('ends a run as soon as a state that reads the clock has settled', async () => {
+it.each([
+  ['a state that reads the clock', true],
+  ['a variable of the scenario', false],
+])('ends a run as soon as %s has settled', async (_, readsState) => {
+  let tickCount = 0;
   const replicas = programs({
     name: 'clock',
     members: 2,
     start: (host) => {
       const startUs = host.nowUs();
-      const tick = (): void => void host.setTimer(10_000, tick);
+      const tick = (): void => {
+        tickCount++;
+        host.setTimer(10_000, tick);
+      };
       if (host.member === 2) tick();
       return {
         onFrame: () => {},
         onOperation: () => {},
-        state: () => host.member === 1 && host.nowUs() - startUs > seconds(2),
+        state: () => readsState && host.member === 1 && host.nowUs() - startUs > seconds(2),
       };
     },
-    settled: ([isLate]) => (isLate === true ? null : 'too early'),
+    settled: readsState
+      ? ([isLate]) => (isLate === true ? null : 'too early')
+      : () => (tickCount > 200 ? null : 'too early'),
   });
   const waiting = scenario({ replicas, faultPhaseUs: seconds(1) }).eventually('late', { withinUs: seconds(10) });
   const { violation, simulatedUs } = await play(waiting, 1);
