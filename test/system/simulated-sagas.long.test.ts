@@ -122,6 +122,19 @@ describe('a story', () => {
     expect(text.split('\n').length).toBeLessThan(20);
   });
 
+  test('keeps a repeated job if the numbers of the violation may be counts instead of ids', async () => {
+    const text = await tell(
+      `await orders.addAll(['1', '2', '3', '4', '5'].map((id) => ({ id, value: null })));
+      await orders.work(async (job) => {
+        await call('/charge');
+        if (job.id === '1' && job.attempt === 1) throw new Error('no answer');
+        if (job.id === '1') await call('/end');
+      }, { ...options, retry: () => '1s' });`,
+      'there are 6 charges for 5 orders',
+    );
+    expect(text).toMatch(/job 1 starts attempt 1.*job 1 starts attempt 2/s);
+  });
+
   test('tells which attempt of a transaction had a conflict, and omits the keys of the queue', async () => {
     const text = await tell(
       `await store.put('old', '1');

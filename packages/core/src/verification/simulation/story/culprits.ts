@@ -25,44 +25,65 @@ type Recipe = Extract<ProgramAction, { type: 'recipe' }>;
 
 const WORD_CHARACTER = /[\p{L}\p{N}_-]/u;
 
-/** Returns null if the violation names neither a job nor a key of the story. */
+/** The ids and keys that a violation names. */
+class Names {
+  readonly #names: readonly string[];
+
+  /** Looks for ids, keys and ends of keys in the sentence. Without any, a value of a job may stand for that job. */
+  constructor(steps: readonly StoryStep[], sentence: string) {
+    const recipes = steps.flatMap((step) => getRecipe(step) ?? []);
+    const findMentioned = (candidates: readonly string[]): string[] =>
+      [...new Set(candidates)].filter((candidate) => mentions(sentence, candidate));
+    const keys = [...new Set(recipes.flatMap(({ keys = [] }) => keys))];
+    const names = findMentioned([
+      ...recipes.flatMap(({ job }) => job?.id ?? []),
+      ...keys.map((key) => (mentions(sentence, key) ? key : key.slice(key.lastIndexOf('/') + 1))),
+    ]);
+    const values = findMentioned(recipes.flatMap(({ job }) => listLeaves(job?.data ?? null)));
+    this.#names = names.every(isNumber) ? [...names, ...values] : names;
+  }
+
+  /** A number in a violation may be a count instead of an id. */
+  get areAmbiguous(): boolean {
+    return this.#names.every(isNumber);
+  }
+
+  readonly occurIn = (text: string): boolean => this.#names.some((name) => mentions(text, name));
+  readonly areUsedBy = (step: StoryStep): boolean => listSubjects(step).some(this.occurIn);
+}
+
+/** Returns null if the violation names nothing that a job or an operation has used. */
 export function narrowToCulprits(steps: readonly StoryStep[]): NarrowedStory | null {
   const violation = steps.at(-1);
   if (violation?.event.type !== 'violation') return null;
-  const names = findNames(steps, violation.event.sentence);
-  if (names.length === 0) return null;
-  const isNamed = (text: string): boolean => names.some((name) => mentions(text, name));
-  const mentionsName = (step: StoryStep): boolean => listSubjects(step).some(isNamed);
-
+  const names = new Names(steps, violation.event.sentence);
   const threadsById = assignThreads(steps);
-  const threadOf = ({ id }: StoryStep): Thread | undefined => threadsById.get(id);
   const threads = [...new Set(threadsById.values())];
-  const involved = threads.filter((thread) => thread.type !== 'request' && thread.steps.some(mentionsName));
-  const suspects = findSuspects(involved, isNamed, mentionsName);
-  const culprits = new Set(suspects.length > 0 ? suspects : involved);
+  const culprits = new Set(findCulprits(threads, names));
+  if (culprits.size === 0) return null;
   if (violation.event.isExact === true)
     for (const [id, thread] of threadsById) if (violation.causes.includes(id)) culprits.add(thread);
 
-  const toldSteps = new Map<StoryStep, StoryStep>();
-  for (const thread of threads) {
-    const selected = culprits.has(thread) ? omitEchoes(thread) : listMentions(thread, mentionsName);
-    const cited = culprits.has(thread) ? findCitedSteps(selected) : new Set<StoryStep>();
-    for (const step of selected) toldSteps.set(step, withSourceLines(step, cited.has(step) ? 1 : 0));
-  }
+  const threadSteps = new Map(
+    threads
+      .flatMap((thread) => (culprits.has(thread) ? tellInFull(thread) : tellMentions(thread, names)))
+      .map((step) => [step.id, step]),
+  );
   const firstId = Math.min(...[...culprits].map((thread) => thread.steps[0]?.id ?? 0));
   const actingMembers = new Set(steps.flatMap(({ member, event }) => (event.type === 'did' ? member : [])));
   const tell = (step: StoryStep): StoryStep | undefined => {
     const { id, member, event } = step;
     if (event.type === 'changed') {
       // An exposed state mostly holds the data of all jobs, and that of a quiet host only repeats it.
-      const changes = actingMembers.has(member) ? event.changes.filter(({ field }) => isNamed(field)) : [];
+      const changes = actingMembers.has(member) ? event.changes.filter(({ field }) => names.occurIn(field)) : [];
       return changes.length === 0 ? undefined : { ...step, event: { ...event, changes } };
     }
-    if (toldSteps.has(step)) return toldSteps.get(step);
+    if (threadSteps.has(id)) return threadSteps.get(id);
     if (isFaultStep(step) || step === violation) return step;
-    const isTold = threadsById.has(id) ? id > firstId && isIncident(step) : id > firstId || mentionsName(step);
+    const isTold = threadsById.has(id) ? id > firstId && isIncident(step) : id > firstId || names.areUsedBy(step);
     return isTold ? withSourceLines(step, isCall(step) ? 1 : 0) : undefined;
   };
+  const threadOf = ({ id }: StoryStep): Thread | undefined => threadsById.get(id);
   return { steps: steps.flatMap((step) => tell(step) ?? []), threadOf, culprits, threads };
 }
 
@@ -70,37 +91,28 @@ export function getRecipe({ event }: StoryStep): Recipe | undefined {
   return event.type === 'did' && event.deed.type === 'recipe' ? event.deed : undefined;
 }
 
-/** Returns the ids, keys and ends of keys in the sentence. Without any, a value of a job may stand for that job. */
-function findNames(steps: readonly StoryStep[], sentence: string): string[] {
-  const recipes = steps.flatMap((step) => getRecipe(step) ?? []);
-  const findMentioned = (candidates: readonly string[]): string[] =>
-    [...new Set(candidates)].filter((candidate) => mentions(sentence, candidate));
-  const keys = [...new Set(recipes.flatMap(({ keys = [] }) => keys))];
-  const names = findMentioned([
-    ...recipes.flatMap(({ job }) => job?.id ?? []),
-    ...keys.map((key) => (mentions(sentence, key) ? key : key.slice(key.lastIndexOf('/') + 1))),
-  ]);
-  return names.length > 0 ? names : findMentioned(recipes.flatMap(({ job }) => listLeaves(job?.data ?? null)));
+/**
+ * Returns the threads that are named, and the jobs that come back to a name in another attempt. Without either, all
+ * threads that use a name are culprits. Otherwise those only share a key, as all orders share a counter.
+ */
+function findCulprits(threads: readonly Thread[], names: Names): Thread[] {
+  const involved = threads.filter(({ type, steps }) => type !== 'request' && steps.some(names.areUsedBy));
+  if (involved.length === 0) return [];
+  const suspects = involved.filter(
+    (thread) => thread.steps.flatMap(listIdentities).some(names.occurIn) || countAttempts(thread, names.areUsedBy) > 1,
+  );
+  const repeated = names.areAmbiguous ? threads.filter((thread) => countAttempts(thread, () => true) > 1) : [];
+  return [...(suspects.length > 0 ? suspects : involved), ...repeated];
 }
 
-/**
- * Returns the threads that are named, and the jobs that come back to a name in another attempt. The other threads only
- * use a key, as every order uses a counter.
- */
-function findSuspects(
-  threads: readonly Thread[],
-  isNamed: (text: string) => boolean,
-  mentionsName: (step: StoryStep) => boolean,
-): Thread[] {
-  return threads.filter(({ steps }) => {
-    if (steps.some((step) => listIdentities(step).some(isNamed))) return true;
-    let attemptCount = 0;
-    const attempts = steps.flatMap((step) => {
-      if (getRecipe(step)?.attemptOf !== undefined) attemptCount++;
-      return mentionsName(step) ? attemptCount : [];
-    });
-    return new Set(attempts).size > 1;
+/** Counts the attempts in which some step matches. */
+function countAttempts({ steps }: Thread, matches: (step: StoryStep) => boolean): number {
+  let attemptNumber = 0;
+  const numbers = steps.flatMap((step) => {
+    if (getRecipe(step)?.attemptOf !== undefined) attemptNumber++;
+    return matches(step) ? attemptNumber : [];
   });
+  return new Set(numbers).size;
 }
 
 /** Returns the thread of each step that has one, by the step's id. */
@@ -142,25 +154,27 @@ function omitEchoes({ steps }: Thread): StoryStep[] {
 }
 
 /** Returns the actions of a folded thread that use a name, each with the start of the step in which it happens. */
-function listMentions({ steps }: Thread, mentionsName: (step: StoryStep) => boolean): StoryStep[] {
+function tellMentions({ steps }: Thread, names: Names): StoryStep[] {
   let stepStart: StoryStep | undefined;
   return steps.flatMap((step) => {
     if (getRecipe(step)?.startsStep === true) stepStart = step;
-    return step.event.type === 'did' && mentionsName(step) ? [stepStart ?? step, step] : [];
+    const told = step.event.type === 'did' && names.areUsedBy(step) ? [stepStart ?? step, step] : [];
+    return told.map((each) => withSourceLines(each, 0));
   });
 }
 
-/** Returns the calls that get a source line. Of a job's step that runs only once, that is just its start. */
-function findCitedSteps(steps: readonly StoryStep[]): Set<StoryStep> {
+/** Each call gets one source line. Of a job's step that runs only once, just the start does. */
+function tellInFull(thread: Thread): StoryStep[] {
+  const steps = omitEchoes(thread);
   const topics = steps.flatMap((step) => (getRecipe(step)?.startsStep === true ? [getRecipe(step)?.topic] : []));
+  /** The step of the job that is running, if it runs only once. */
   let routineTopic: string | undefined;
-  const isCited = (step: StoryStep): boolean => {
+  return steps.map((step) => {
     const { startsStep = false, topic, attemptOf } = getRecipe(step) ?? {};
     if (startsStep) routineTopic = topics.indexOf(topic) === topics.lastIndexOf(topic) ? topic : undefined;
     else if (topic === routineTopic || attemptOf !== undefined) routineTopic = undefined;
-    return startsStep || (routineTopic === undefined && isCall(step));
-  };
-  return new Set(steps.filter(isCited));
+    return withSourceLines(step, startsStep || (routineTopic === undefined && isCall(step)) ? 1 : 0);
+  });
 }
 
 /** Whether the step is something that the program's own code asks for, rather than an outcome. */
@@ -209,4 +223,8 @@ function mentions(text: string, name: string): boolean {
   for (let index = text.indexOf(name); index >= 0; index = text.indexOf(name, index + 1))
     if (!WORD_CHARACTER.test(text.charAt(index - 1) + text.charAt(index + name.length))) return true;
   return false;
+}
+
+function isNumber(text: string): boolean {
+  return /^[\d.-]+$/.test(text);
 }

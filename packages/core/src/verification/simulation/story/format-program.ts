@@ -22,6 +22,9 @@ const LATE_THRESHOLD_US = 20_000;
 const MAX_JSON_CHARACTERS = 400;
 /** Enough for a job with as many steps as a queue allows, and several attempts. */
 const MAX_CULPRIT_ENTRIES = 500;
+/** An entry has one time and is one sentence, so it covers only a few steps of a thread, which follow closely. */
+const MAX_ENTRY_STEPS = 8;
+const MAX_ENTRY_US = 1_000_000;
 
 interface ReportEntry extends StoryMoment {
   /** The text without durations, used to detect recurring entries. Null if the entry is never collapsed. */
@@ -217,6 +220,7 @@ function continuesThread(group: readonly [StoryStep, ...StoryStep[]], next: Stor
   const [first] = group;
   if (first.event.type !== 'did' || next.event.type !== 'did' || beginsEntry(next.event.deed)) return false;
   if (formatSubject(first) !== formatSubject(next)) return false;
+  if (group.length === MAX_ENTRY_STEPS || next.atUs - first.atUs > MAX_ENTRY_US) return false;
   return getRecipe(next)?.startsStep !== true || group.every((step) => getRecipe(step)?.attemptOf !== undefined);
 }
 
