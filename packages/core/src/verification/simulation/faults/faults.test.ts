@@ -50,6 +50,12 @@ const ARBITRARY_BY_TYPE: { readonly [type in FaultType]: fc.Arbitrary<Fault> } =
     step: fc.integer({ min: 1, max: 9 }),
     power: fc.boolean(),
   }),
+  crashAtPoint: fc.record({
+    type: fc.constant('crashAtPoint' as const),
+    members: fc.array(member),
+    point: fc.constantFrom('', 'step "charge" in "orders"'),
+    power: fc.boolean(),
+  }),
   restart: fc.record({ type: fc.constant('restart' as const), member }),
   terminate: fc.record({ type: fc.constant('terminate' as const), member, graceMs: fc.nat(1_000) }),
   restartAll: fc.record({
