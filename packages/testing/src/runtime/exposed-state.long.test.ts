@@ -132,9 +132,9 @@ it.each([
   ['set a timer', 'void setTimeout(() => {}, 1)'],
   ['drew a random number', 'Math.random()'],
   ['sent a message', "void socket.write('hello')"],
-  ['used its disk', "existsSync('data')"],
+  ['used its disk', "void mkdirSync('data')"],
 ])('names `expose` if a member %s in its callback', async (action, effect) => {
-  const source = `import { existsSync } from 'node:fs';
+  const source = `import { mkdirSync } from 'node:fs';
     import { connect } from 'node:net';
     const socket = connect(80, 'peer');
     setTimeout(() => polder.expose(() => ${effect}), 100);`;
