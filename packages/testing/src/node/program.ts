@@ -176,6 +176,8 @@ export async function programWithHarness<State>(
     name: options.name ?? application.main.file.replace(/.*\/|\.\w+$/g, ''),
     members: memberSpecs.length,
     stopsGracefully: true,
+    // Both run code of the scenario, which may keep notes for the invariants in its variables.
+    sharesMemory: options.print !== undefined || Object.values(hosts).some((host) => 'start' in Object(host)),
     askedMembers: members,
     reliable: memberSpecs.flatMap(({ reliable }, index) => (reliable === true ? [index + 1] : [])),
     quiet,
