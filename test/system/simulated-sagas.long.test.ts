@@ -122,6 +122,24 @@ describe('a story', () => {
     expect(text.split('\n').length).toBeLessThan(20);
   });
 
+  test('does not suspect a job only because it writes a key before and after a wait', async () => {
+    const text = await tell(
+      `await orders.addAll(['a', 'b', 'c'].map((id) => ({ id: 'order-' + id, value: null })));
+      const add = (amount) => store.transact(async (t) => t.put('held', String(Number((await t.get('held'))?.text ?? 0) + amount)));
+      await orders.work(async (job) => {
+        await job.step('hold', () => add(1));
+        await job.sleep('rest', '1s');
+        await job.step('release', async () => {
+          await add(-1);
+          if (job.id === 'order-b' && job.attempt === 1) throw new Error('no answer');
+        });
+        if (job.id === 'order-b') await call('/end');
+      }, { ...options, retry: () => '1s' });`,
+      'held is negative',
+    );
+    expect(new Set(text.match(/(?<=job )\S+(?= starts attempt)/g))).toEqual(new Set(['order-b']));
+  });
+
   test('keeps a repeated job if the numbers of the violation may be counts instead of ids', async () => {
     const text = await tell(
       `await orders.addAll(['1', '2', '3', '4', '5'].map((id) => ({ id, value: null })));

@@ -92,27 +92,34 @@ export function getRecipe({ event }: StoryStep): Recipe | undefined {
 }
 
 /**
- * Returns the threads that are named, and the jobs that come back to a name in another attempt. Without either, all
+ * Returns the threads that are named, and the jobs that use a name again when they are replayed. Without either, all
  * threads that use a name are culprits. Otherwise those only share a key, as all orders share a counter.
  */
 function findCulprits(threads: readonly Thread[], names: Names): Thread[] {
   const involved = threads.filter(({ type, steps }) => type !== 'request' && steps.some(names.areUsedBy));
   if (involved.length === 0) return [];
   const suspects = involved.filter(
-    (thread) => thread.steps.flatMap(listIdentities).some(names.occurIn) || countAttempts(thread, names.areUsedBy) > 1,
+    (thread) => thread.steps.flatMap(listIdentities).some(names.occurIn) || repeatsItself(thread, names.areUsedBy),
   );
-  const repeated = names.areAmbiguous ? threads.filter((thread) => countAttempts(thread, () => true) > 1) : [];
+  const repeated = names.areAmbiguous ? threads.filter((thread) => repeatsItself(thread, () => true)) : [];
   return [...(suspects.length > 0 ? suspects : involved), ...repeated];
 }
 
-/** Counts the attempts in which some step matches. */
-function countAttempts({ steps }: Thread, matches: (step: StoryStep) => boolean): number {
+/** Whether two attempts of a job have a matching action in the same step and at the same source lines. */
+function repeatsItself({ steps }: Thread, matches: (step: StoryStep) => boolean): boolean {
+  const attemptByPlace = new Map<string, number>();
   let attemptNumber = 0;
-  const numbers = steps.flatMap((step) => {
-    if (getRecipe(step)?.attemptOf !== undefined) attemptNumber++;
-    return matches(step) ? attemptNumber : [];
+  let stepTopic: string | undefined;
+  return steps.some((step) => {
+    const { attemptOf, startsStep = false, topic } = getRecipe(step) ?? {};
+    if (attemptOf !== undefined) attemptNumber++;
+    if (startsStep) stepTopic = topic;
+    else if (attemptOf !== undefined || topic === stepTopic) stepTopic = undefined;
+    if (attemptOf !== undefined || step.event.type !== 'did' || !isCall(step) || !matches(step)) return false;
+    const place = JSON.stringify([stepTopic, step.event.lines[0]]);
+    if (!attemptByPlace.has(place)) attemptByPlace.set(place, attemptNumber);
+    return attemptByPlace.get(place) !== attemptNumber;
   });
-  return new Set(numbers).size;
 }
 
 /** Returns the thread of each step that has one, by the step's id. */

@@ -8,7 +8,7 @@ import { formatList } from '../../../base/format-list.ts';
 import { formatDuration, formatMilliseconds, plural, toPrintable } from '../../checkers/drawing/describe.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Json } from '../protocol.ts';
-import { getRecipe, type NarrowedStory, narrowToCulprits } from './culprits.ts';
+import { getRecipe, type NarrowedStory, narrowToCulprits, type Thread } from './culprits.ts';
 import { capitalize, describeChanges, formatOperation, formatProtocolSteps, type StoryMoment } from './format.ts';
 import { findMentions } from './mentions.ts';
 import { hasProgramActions } from './program-slice.ts';
@@ -156,12 +156,12 @@ function groupIntoEntries(steps: readonly StoryStep[], story?: NarrowedStory): R
       (event.deed.type === 'recipe' && (event.deed.isLoss ?? event.deed.isNotable) === true));
   return groups.map((group) => {
     const [first] = group;
+    const thread = story?.threadOf(first);
     const text = isProgramStep(first)
-      ? formatActions(group)
+      ? withJobName(formatActions(group), thread)
       : (formatOtherStep(first) ?? formatProtocolSteps(group)[0]?.text ?? '');
     const dedupText = isProgramStep(first) ? formatActions(group, () => '') : null;
     const lines = group.flatMap(({ event }) => ('lines' in event ? event.lines : []));
-    const thread = story?.threadOf(first);
     const origin = group.map(describeOrigin).join();
     return {
       atUs: first.atUs,
@@ -174,6 +174,13 @@ function groupIntoEntries(steps: readonly StoryStep[], story?: NarrowedStory): R
       isCulprit: thread !== undefined && story?.culprits.has(thread) === true,
     };
   });
+}
+
+/** Where the steps of several jobs interleave, a sentence may not say by itself which one it is about. */
+function withJobName(text: string, thread: Thread | undefined): string {
+  const id = thread?.type === 'job' ? getRecipe(thread.steps[0] as StoryStep)?.job?.id : undefined;
+  const name = `job ${toPrintable(id ?? '')}`;
+  return id === undefined || text.includes(name) ? text : `For ${name}, ${text.replace(/^M/, 'm')}`;
 }
 
 /** Returns the jobs and scheduled runs that start more than once. */
