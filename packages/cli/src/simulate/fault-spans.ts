@@ -14,7 +14,8 @@ export function computeFaultSpans(faultTimes: RunReport['faultTimes']): FaultSpa
     const isEnded = (span: OpenSpan): boolean => endsSpan(fault, span.endedBy, span.members);
     for (const span of openSpans) if (isEnded(span)) spans.push(closeSpan(span, atUs));
     openSpans = openSpans.filter((span) => !isEnded(span));
-    if (isRepair(fault)) continue;
+    // The crash that such a fault arms has its own span.
+    if (isRepair(fault) || fault.type === 'crashAtPoint' || fault.type === 'crashInCall') continue;
     const { kind, until } = FAULTS[fault.type];
     const span = { label: describeFault(fault), fromUs: atUs, toUs: null, members: getAffectedMembers(fault), kind };
     if (until === undefined) spans.push({ ...span, toUs: atUs });

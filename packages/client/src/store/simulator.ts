@@ -26,7 +26,7 @@ interface ClientObserver {
     idempotencyKey: string | null,
   ): { onStored(value: unknown): void; onFailed(message: string): void };
   observeTransaction(): TransactionReporter | null;
-  passCrashPoint(point: string, phrase: string): void;
+  passCrashPoint(point: string, phrase: string, subject?: unknown): void;
   trackLease(): { readonly isRenewalPaused: boolean };
   deliver<T>(result: T): T | Promise<T>;
 }

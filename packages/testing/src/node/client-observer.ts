@@ -79,8 +79,8 @@ export class ClientObserver {
   }
 
   /** Called when work is done but not yet recorded. If `crash()` has aimed at this point, the story gets `phrase`. */
-  passCrashPoint(point: string, phrase: string): void {
-    this.#host.passCrashPoint(point, () => this.report(phrase));
+  passCrashPoint(point: string, phrase: string, subject: unknown = null): void {
+    this.#host.passCrashPoint(point, JSON.stringify(subject), () => this.report(phrase));
   }
 
   /** Called for each new lease. The client sends no keep-alive for it while `isRenewalPaused` is true. */

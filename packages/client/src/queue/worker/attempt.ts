@@ -91,6 +91,7 @@ export class Attempt {
     findObserver()?.passCrashPoint(
       `${part} in "${this.queue.keys.name}"`,
       `has ${done} ${part} of job ${this.job.payload.id}, but not ${pending}`,
+      [this.job.payload.id, this.job.payload.value, this.job.payload.workflow?.parent?.id],
     );
   }
 

@@ -28,7 +28,7 @@ export interface MemberOptions<Types extends ProtocolTypes> {
   readonly onAnswered: (id: number, outcome: Types['outcome']) => void;
   readonly onStopped: (error: Error) => void;
   readonly onActivity: (activity: Activity | null) => void;
-  readonly passCrashPoint: (point: string) => { readonly power: boolean } | null;
+  readonly passCrashPoint: (point: string, subject: string) => { readonly power: boolean } | null;
   /** Whether this run is being recorded for a failure report. Default: false. */
   readonly isTold?: () => boolean;
 }

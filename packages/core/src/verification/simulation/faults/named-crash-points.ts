@@ -8,11 +8,20 @@ interface ArmedCrash {
   readonly power: boolean;
 }
 
+/** A crash that has happened at a named point. */
+export interface AimedCrash extends ArmedCrash {
+  readonly atUs: number;
+  readonly point: string;
+  /** Identifies the work that was hit, such as a job's id and value. */
+  readonly subject: string;
+}
+
 /** Stands for any point that no member has passed yet, such as a rare step, or one with an id in its name. */
 export const UNSEEN_POINT = '';
 
 /** Not part of a simulation's saved state, because only programs pass such points, and they cannot be saved. */
 export class NamedCrashPoints {
+  readonly crashes: AimedCrash[] = [];
   readonly #membersByPoint = new Map<string, Set<number>>();
   readonly #armedByPoint = new Map<string, ArmedCrash>();
   readonly #armingCounts = new Map<string, number>();
@@ -37,12 +46,16 @@ export class NamedCrashPoints {
   }
 
   /** Returns the crash that the member must perform now, or null. */
-  pass(member: number, point: string): Pick<ArmedCrash, 'power'> | null {
+  pass(member: number, visit: Omit<AimedCrash, keyof ArmedCrash>): Pick<ArmedCrash, 'power'> | null {
+    const { point } = visit;
     const passedBy = this.#membersByPoint.get(point);
     this.#membersByPoint.set(point, (passedBy ?? new Set<number>()).add(member));
     for (const target of passedBy === undefined ? [point, UNSEEN_POINT] : [point]) {
       const crash = this.#armedByPoint.get(target);
-      if (crash?.members.includes(member) === true && this.#armedByPoint.delete(target)) return crash;
+      if (crash?.members.includes(member) !== true) continue;
+      this.#armedByPoint.delete(target);
+      this.crashes.push({ ...visit, members: crash.members, power: crash.power });
+      return crash;
     }
     return null;
   }

@@ -9,6 +9,7 @@
 import { unreachable } from '../../../base/assert.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import type { Fault, FaultType } from '../faults/index.ts';
+import type { AimedCrash } from '../faults/named-crash-points.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
 import type { FrameOverride } from '../world/frame-names.ts';
@@ -230,6 +231,8 @@ export interface RunReport {
   readonly history: readonly HistoryEvent[];
   /** All faults with their times, including the repairs at the end. */
   readonly faultTimes: readonly { readonly atUs: number; readonly fault: Fault }[];
+  /** The crashes at named points. Absent if there were none. */
+  readonly aimedCrashes?: readonly AimedCrash[];
   /** When the faults ended, or null if a violation came first. */
   readonly healedAtUs: number | null;
   /**

@@ -34,6 +34,10 @@ const ORIGINAL: Trace = {
 
 const EXPENSIVE_REPORT = { events: 30_000, trace: null, history: [{ type: 'ok', time: SECOND_US }] };
 
+const AIMED_CRASHES = [
+  { atUs: 31 * SECOND_US, point: 'charge', subject: '["o22",null]', members: [1, 2], power: false },
+];
+
 const findOrder = ({ script }: Trace, value: string): ScriptStep | undefined =>
   script.find((step) => step.do === 'operation' && step.operation.value === value);
 
@@ -46,7 +50,13 @@ function shrinkExpensive(sentence: string, isFailing: (trace: Trace) => boolean,
       return [{ atUs: atUs + 1, fault: { type: 'crash', member: 1, power: false } }];
     });
     const violation = trace === ORIGINAL || isFailing(trace) ? { rule: 'Once', sentence, atUs: trace.troubleUs } : null;
-    return { ...EXPENSIVE_REPORT, simulatedUs: trace.troubleUs, faultTimes, violation } as unknown as RunReport;
+    return {
+      ...EXPENSIVE_REPORT,
+      simulatedUs: trace.troubleUs,
+      faultTimes,
+      aimedCrashes: AIMED_CRASHES,
+      violation,
+    } as unknown as RunReport;
   };
   const replayed: Trace[] = [];
   const search = createShrinkSearch(ORIGINAL, { report: replay(ORIGINAL), ...options });
@@ -79,12 +89,15 @@ describe('shrinking an expensive run', () => {
     expect(replayed.filter(({ script }) => script.length > 4)).toEqual([]);
   });
 
-  it('arms a crash at a named point before the operation that it must hit', () => {
-    const isHit = (trace: Trace): boolean => trace.script[0]?.do === 'fault' && findOrder(trace, 'o29') !== undefined;
-    const { steps, replayed } = shrinkExpensive('o29 was charged twice', isHit);
-    expect(steps).toEqual([expect.objectContaining({ point: 'charge' }), 'o29']);
-    expect(replayed.filter(({ script }) => script.length > 2)).toEqual([]);
-  });
+  it.each(['o22 was charged twice', 'the books are wrong'])(
+    'arms a crash before the operation whose job it hit, if %s',
+    (sentence) => {
+      const isHit = (trace: Trace): boolean => trace.script[0]?.do === 'fault' && findOrder(trace, 'o22') !== undefined;
+      const { steps, replayed } = shrinkExpensive(sentence, isHit);
+      expect(steps).toEqual([expect.objectContaining({ point: 'charge' }), 'o22']);
+      expect(replayed.filter(({ script }) => script.length > 2)).toEqual([]);
+    },
+  );
 
   const needsTwoOrders = (trace: Trace): boolean => ['o7', 'o41'].every((id) => findOrder(trace, id) !== undefined);
 
