@@ -3,7 +3,19 @@ import { symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { root } from '@polder/test-support/tree';
-import { check, crash, formatStory, narrateRun, play, program, scenario, seconds } from '@polder/testing';
+import {
+  check,
+  crash,
+  formatStory,
+  investigate,
+  narrateRun,
+  play,
+  program,
+  record,
+  replay,
+  scenario,
+  seconds,
+} from '@polder/testing';
 import { describe, expect, test } from 'vitest';
 
 const PROLOGUE = `
@@ -74,6 +86,53 @@ describe('crash()', () => {
     const { faults } = await play(await createScenario(crash({ targeted: false })), 1);
     expect(Object.keys(faults)).toContain('crash');
     expect(Object.keys(faults)).not.toContain('crashAtPoint');
+  });
+});
+
+describe('a crash at a step', () => {
+  const handler = (name: string) => `
+    await orders.add(null, { id: 'o1' });
+    await orders.work((job) => job.step('${name}', () => call('/charge')).catch(() => console.log('caught')), options);`;
+  const fault = { type: 'crashAtPoint', members: [1], point: 'step "charge" in "orders"', power: true };
+  async function replayCrash(source: string) {
+    const lines: string[] = [];
+    const charging = scenario({ replicas: await loadService(source, { print: (line) => lines.push(line) }) });
+    const { trace } = await record(charging, 1);
+    return { lines, ...(await replay(charging, { ...trace, script: [{ atUs: 0, do: 'fault', fault }] })) };
+  }
+
+  test('ends the process before its `catch` has any effect', async () => {
+    expect(await replayCrash(handler('charge'))).toMatchObject({ faults: { crash: 1 }, lines: [], unplayed: [] });
+  });
+
+  test('is reported as unplayed once the step has another name', async () => {
+    expect((await replayCrash(handler('pay'))).unplayed).toEqual([expect.stringContaining('step "charge"')]);
+  });
+});
+
+describe('skipUs', () => {
+  const day = seconds(24 * 3_600);
+  const createScenario = async (callCount: number) => {
+    const source = `
+      await orders.add(null, { id: 'o1', after: '1d' });
+      await orders.work(async ({ signal }) => {
+        await (await import('node:timers/promises')).setTimeout(20_000, null, { signal });
+        await call('/mail');
+      }, { attempts: 1 });`;
+    const settled = (_, { partner }) => (partner?.calls.length === callCount ? null : 'a mail is missing');
+    const replicas = await loadService(source, { settled });
+    return scenario({ replicas }).eventually('it is sent', { withinUs: 3 * day, skipUs: day });
+  };
+
+  test('waits for a job that runs for longer than the time between two skips', async () => {
+    expect((await play(await createScenario(1), 1)).violation).toBeNull();
+  });
+
+  test('also skips while a violation is shrunk', async () => {
+    const failing = await createScenario(2);
+    const { size, story } = await investigate(failing, (await record(failing, 1)).trace);
+    expect(size).toBe('minimal');
+    expect(story.filter(({ event }) => event.type === 'skipped')).toHaveLength(3);
   });
 });
 

@@ -27,6 +27,7 @@ interface ClientObserver {
   ): { onStored(value: unknown): void; onFailed(message: string): void };
   observeTransaction(): TransactionReporter | null;
   passCrashPoint(point: string, phrase: string, subject?: unknown): void;
+  trackWork(): () => void;
   trackLease(): { readonly isRenewalPaused: boolean };
   deliver<T>(result: T): T | Promise<T>;
 }

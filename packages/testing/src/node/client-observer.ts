@@ -21,6 +21,7 @@ export class ClientObserver {
   /** The store method that is running, if stories omit its requests. Set only while a story is recorded. */
   #hiddenCalls: AsyncLocalStorage<StoreMethod | null> | null = null;
   #leaseCount = 0;
+  #runningWorkCount = 0;
   #pause = { leaseCount: 0, untilUs: 0 };
 
   /** `onResult` is called before the program gets a result, and returns for how many microseconds to withhold it. */
@@ -61,7 +62,8 @@ export class ClientObserver {
     idempotencyKey: string | null,
   ): { onStored(value: unknown): void; onFailed(message: string): void } {
     const topic = `step "${name}" of job ${job}`;
-    const keyPhrase = idempotencyKey === null ? '' : ` with the idempotency key \`${idempotencyKey}\``;
+    const keyPhrase =
+      idempotencyKey === null ? ' as one transaction' : ` with the idempotency key \`${idempotencyKey}\``;
     this.report(`starts ${topic}${keyPhrase}`, { topic, startsStep: true });
     return {
       onStored: (value) => {
@@ -81,6 +83,12 @@ export class ClientObserver {
   /** Called when work is done but not yet recorded. If `crash()` has aimed at this point, the story gets `phrase`. */
   passCrashPoint(point: string, phrase: string, subject: unknown = null): void {
     this.#host.passCrashPoint(point, JSON.stringify(subject), () => this.report(phrase));
+  }
+
+  /** Called when an attempt of a job or a scheduled run starts. Returns the function to call when it ends. */
+  trackWork(): () => void {
+    this.#runningWorkCount++;
+    return () => void this.#runningWorkCount--;
   }
 
   /** Called for each new lease. The client sends no keep-alive for it while `isRenewalPaused` is true. */
@@ -104,6 +112,10 @@ export class ClientObserver {
   }
 
   // ── Called by the simulator ─────────────────────────────────────────────────────────────────────────────────────
+
+  get isBusy(): boolean {
+    return this.#runningWorkCount > 0;
+  }
 
   /**
    * Stops the renewal of all present leases, as a pause of their process would. Later leases are renewed, so that

@@ -254,12 +254,14 @@ function startMember<State>(
   const host: Host = {
     ...simulatorHost,
     setTimer: (afterUs, callback) => simulatorHost.setTimer(afterUs, () => nextTick(callback)),
+    passCrashPoint: (point, subject, onCrash) =>
+      simulatorHost.passCrashPoint(point, subject, onCrash, () => machine.endAllProcesses()),
     createCallSiteReporter: () => clientObserver.clusters.filter(simulatorHost.createCallSiteReporter()),
   };
   const { network, clientObserver } = connectHarness(harness, host, names);
   const { polder, state, role } = createSimulatorGlobal(host, clientObserver);
   const env = { MEMBER: String(member), MEMBERS: String(options.members), ...spec.env() };
-  const machine = new Machine({
+  const machine: Machine = new Machine({
     host,
     network,
     polder,
@@ -299,6 +301,7 @@ function startMember<State>(
       for (const { process } of machine.processes) process.emit(CONTROL_EVENT, command);
     },
     isReady: () => machine.isReady && role().ready !== false,
+    isBusy: () => clientObserver.isBusy,
     isLeader: () => role().leads === true,
     turns: () => (network.hasHttp2 ? HTTP2_TICKS : 1),
     onError: (error, event) => machine.onError(error, event),

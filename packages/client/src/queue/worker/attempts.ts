@@ -106,9 +106,11 @@ export class AttemptRunner<T> {
       attemptOf: `${this.#queue.keys.name}/${payload.id}`,
       job: { id: payload.id, data: [payload.value, payload.workflow?.parent?.id] },
     });
+    const onEnded = findObserver()?.trackWork();
     try {
       return await this.#runAttempt(attempt, startedAt);
     } finally {
+      onEnded?.();
       this.#runningAttempts.delete(attempt);
       attempt.controller.release();
     }
@@ -127,8 +129,9 @@ export class AttemptRunner<T> {
       const isInterrupted =
         heldKey.isLost || trackedSignal.mayHaveInterrupted || postponedMs !== null || this.#isCancelled(job);
       if (isInterrupted || returned === null) {
-        this.#reportAttemptEnd(job, number, startedAt, 'interrupted');
-        return isInterrupted || suspension === null ? this.#release(job, postponedMs) : this.#suspend(job, suspension);
+        const isSuspended = !isInterrupted && suspension !== null;
+        this.#reportAttemptEnd(job, number, startedAt, isSuspended ? 'suspended' : 'interrupted');
+        return isSuspended ? this.#suspend(job, suspension) : this.#release(job, postponedMs);
       }
       const outcome = complete(attempt, job, returned.value);
       this.#reportAttemptEnd(job, number, startedAt, 'done');
@@ -186,8 +189,7 @@ export class AttemptRunner<T> {
   }
 
   /** A suspension charges no attempt, and the job keeps its group's slot (Q16 in SPEC.md). */
-  #suspend({ entry, payload }: ClaimedJob, { dueMs, waitTypes, recheck }: Suspension): Outcome {
-    findObserver()?.report(`suspends job ${payload.id}`);
+  #suspend({ entry }: ClaimedJob, { dueMs, waitTypes, recheck }: Suspension): Outcome {
     const nextEntry = { ...withSortKey(entry, this.#queue.sortKeys.createSuspension(dueMs)), waitTypes };
     return { type: 'requeue', nextEntry, operations: [recheck] };
   }
@@ -255,7 +257,7 @@ export class AttemptRunner<T> {
     { entry, payload }: ClaimedJob,
     attempt: number,
     startedAt: Moment,
-    outcome: AttemptResult<T>['outcome'],
+    outcome: AttemptResult<T>['outcome'] | 'suspended',
     error?: unknown,
     text?: string,
   ): void {
@@ -265,13 +267,15 @@ export class AttemptRunner<T> {
       id: payload.id,
       value: payload.value as AsJson<T>,
       attempt,
-      outcome,
+      outcome: outcome === 'suspended' ? 'interrupted' : outcome,
       error,
       tookMs,
       waitedMs,
     };
     findObserver()?.report(
-      `ends attempt ${attempt} of job ${payload.id} as "${outcome}"${error === undefined ? '' : `: ${text ?? errorText(error)}`}`,
+      outcome === 'suspended'
+        ? `suspends job ${payload.id}`
+        : `ends attempt ${attempt} of job ${payload.id} as "${outcome}"${error === undefined ? '' : `: ${text ?? errorText(error)}`}`,
     );
     try {
       recordJobEnd(this.#queue.keys.name, attemptResult);

@@ -36,6 +36,10 @@ export class NamedCrashPoints {
     return passed.filter((point) => countArmings(point) === leastCount);
   }
 
+  wasPassed(point: string): boolean {
+    return this.#membersByPoint.has(point);
+  }
+
   arm(point: string, crash: ArmedCrash): void {
     this.#armedByPoint.set(point, crash);
     this.#armingCounts.set(point, (this.#armingCounts.get(point) ?? 0) + 1);

@@ -2,6 +2,7 @@
 import type { ByteReader, ByteWriter } from '../../../base/bytes.ts';
 import { PolderError } from '../../../base/error.ts';
 import type { Fault } from '../faults/index.ts';
+import { UNSEEN_POINT } from '../faults/named-crash-points.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
 import type { Actor } from '../simulation-types.ts';
@@ -40,8 +41,18 @@ export class TracePlayer<Types extends ProtocolTypes> implements Actor<Types['ou
     return [
       ...missingFrameMessages,
       ...this.#ineffectiveFaultMessages,
+      ...this.#describeUnreachedPoints(),
       ...describeUnknownOperations(this.#trace, workload),
     ];
+  }
+
+  #describeUnreachedPoints(): string[] {
+    const points = this.#trace.script.flatMap((step) =>
+      step.do === 'fault' && step.fault.type === 'crashAtPoint' ? step.fault.point : [],
+    );
+    return [...new Set(points)]
+      .filter((point) => point !== UNSEEN_POINT && !this.#simulation.namedCrashPoints.wasPassed(point))
+      .map((point) => `No member crashed after ${point}, because none got there.`);
   }
 
   onTimer(token: number): void {

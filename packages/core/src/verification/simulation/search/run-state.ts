@@ -38,6 +38,8 @@ export interface StageProgress {
   propertyIndex: number;
   /** During `settling`, when time is skipped next if the property has a `skipUs`. */
   nextSkipUs: number;
+  /** How often that skip was put off, because a job was running. */
+  skipDelayCount: number;
   /** Whether the extra fault from the scenario's `afterwards` has already been injected. */
   hadExtraFault: boolean;
 }
@@ -78,8 +80,10 @@ export function createRunState(faultPhaseUs: number) {
       limitUs: faultPhaseUs,
       endUs: faultPhaseUs,
       nextSkipUs: 0,
+      skipDelayCount: 0,
       hadExtraFault: false,
     } as StageProgress,
+    skippingSinceUs: null as number | null,
     hashes: [] as number[],
     faultTimes: [] as { atUs: number; fault: Fault }[],
     faults: {} as Partial<Record<FaultType, number>>,

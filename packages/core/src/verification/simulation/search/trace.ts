@@ -131,12 +131,14 @@ interface Recording extends Pick<Trace, 'script' | 'violation' | 'hashes'> {
   /** Whether the script contains every step so far. True while the script is still being recorded. */
   readonly isRecordingScript: boolean;
   readonly frames: readonly FrameOverride[];
+  /** When the run began to wait for a property with `skipUs`, or null. A fault phase cannot skip, so it ends there. */
+  readonly skippingSinceUs?: number | null;
 }
 
 /** Builds the trace of a run. `parameters` come from the scenario or from the replayed trace. */
 export function buildTrace<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
-  { isRecordingScript: isScriptComplete, frames, script, violation, hashes }: Recording,
+  { isRecordingScript: isScriptComplete, frames, script, violation, hashes, skippingSinceUs }: Recording,
   parameters: Pick<Trace, 'scenario' | 'edition' | 'troubleUs' | 'complete'>,
 ): Trace {
   const { edition = 1 } = parameters;
@@ -148,7 +150,7 @@ export function buildTrace<Types extends ProtocolTypes>(
     ...(edition === 1 ? {} : { edition }),
     seed: simulation.seed,
     members: simulation.size,
-    troubleUs: isScriptComplete ? simulation.nowUs + 1 : parameters.troubleUs,
+    troubleUs: isScriptComplete ? (skippingSinceUs ?? simulation.nowUs) + 1 : parameters.troubleUs,
     complete: isScriptComplete || parameters.complete === true,
     violation,
     hashes,

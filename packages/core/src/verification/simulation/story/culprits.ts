@@ -109,14 +109,12 @@ function findCulprits(threads: readonly Thread[], names: Names): Thread[] {
 function repeatsItself({ steps }: Thread, matches: (step: StoryStep) => boolean): boolean {
   const attemptByPlace = new Map<string, number>();
   let attemptNumber = 0;
-  let stepTopic: string | undefined;
-  return steps.some((step) => {
-    const { attemptOf, startsStep = false, topic } = getRecipe(step) ?? {};
+  const stepTopics = listStepTopics(steps);
+  return steps.some((step, index) => {
+    const attemptOf = getRecipe(step)?.attemptOf;
     if (attemptOf !== undefined) attemptNumber++;
-    if (startsStep) stepTopic = topic;
-    else if (attemptOf !== undefined || topic === stepTopic) stepTopic = undefined;
     if (attemptOf !== undefined || step.event.type !== 'did' || !isCall(step) || !matches(step)) return false;
-    const place = JSON.stringify([stepTopic, step.event.lines[0]]);
+    const place = JSON.stringify([stepTopics[index], step.event.lines[0]]);
     if (!attemptByPlace.has(place)) attemptByPlace.set(place, attemptNumber);
     return attemptByPlace.get(place) !== attemptNumber;
   });
@@ -170,22 +168,36 @@ function tellMentions({ steps }: Thread, names: Names): StoryStep[] {
   });
 }
 
-/** Each call gets one source line. Of a job's step that runs only once, just the start does. */
+/**
+ * Each call gets one source line, and a job's call outside any step also gets its callers. Of a job's step that runs only
+ * once, just the start gets a line.
+ */
 function tellInFull(thread: Thread): StoryStep[] {
   const steps = omitEchoes(thread);
   const topics = steps.flatMap((step) => (getRecipe(step)?.startsStep === true ? [getRecipe(step)?.topic] : []));
-  /** The step of the job that is running, if it runs only once. */
-  let routineTopic: string | undefined;
+  const stepTopics = listStepTopics(steps);
+  return steps.map((step, index) => {
+    const topic = stepTopics[index];
+    if (getRecipe(step)?.startsStep === true) return withSourceLines(step, 1);
+    if (!isCall(step) || (topic !== undefined && topics.indexOf(topic) === topics.lastIndexOf(topic)))
+      return withSourceLines(step, 0);
+    return thread.type === 'job' && topic === undefined ? step : withSourceLines(step, 1);
+  });
+}
+
+/** Returns for each action of a job the topic of the job's step that has last started, if that still runs. */
+function listStepTopics(steps: readonly StoryStep[]): (string | undefined)[] {
+  let stepTopic: string | undefined;
   return steps.map((step) => {
     const { startsStep = false, topic, attemptOf } = getRecipe(step) ?? {};
-    if (startsStep) routineTopic = topics.indexOf(topic) === topics.lastIndexOf(topic) ? topic : undefined;
-    else if (topic === routineTopic || attemptOf !== undefined) routineTopic = undefined;
-    return withSourceLines(step, startsStep || (routineTopic === undefined && isCall(step)) ? 1 : 0);
+    if (startsStep) stepTopic = topic;
+    else if (topic === stepTopic || attemptOf !== undefined) stepTopic = undefined;
+    return stepTopic;
   });
 }
 
 /** Whether the step is something that the program's own code asks for, rather than an outcome. */
-function isCall({ event }: StoryStep): boolean {
+export function isCall({ event }: StoryStep): boolean {
   if (event.type !== 'did') return false;
   const { deed } = event;
   if (deed.type !== 'recipe') return deed.type !== 'response';

@@ -8,7 +8,7 @@ import { formatList } from '../../../base/format-list.ts';
 import { formatDuration, formatMilliseconds, plural, toPrintable } from '../../checkers/drawing/describe.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Json } from '../protocol.ts';
-import { getRecipe, type NarrowedStory, narrowToCulprits, type Thread } from './culprits.ts';
+import { getRecipe, isCall, type NarrowedStory, narrowToCulprits, type Thread } from './culprits.ts';
 import { capitalize, describeChanges, formatOperation, formatProtocolSteps, type StoryMoment } from './format.ts';
 import { findMentions } from './mentions.ts';
 import { hasProgramActions } from './program-slice.ts';
@@ -227,6 +227,11 @@ function continuesThread(group: readonly [StoryStep, ...StoryStep[]], next: Stor
   const [first] = group;
   if (first.event.type !== 'did' || next.event.type !== 'did' || beginsEntry(next.event.deed)) return false;
   if (formatSubject(first) !== formatSubject(next)) return false;
+  // A call that follows the end of a job's step must not read as a part of that step.
+  const stepTopic = group.map(getRecipe).find((recipe) => recipe?.startsStep)?.topic;
+  const hasStepEnded =
+    stepTopic !== undefined && group.filter((step) => getRecipe(step)?.topic === stepTopic).length > 1;
+  if (hasStepEnded && isCall(next)) return false;
   if (group.length === MAX_ENTRY_STEPS || next.atUs - first.atUs > MAX_ENTRY_US) return false;
   return getRecipe(next)?.startsStep !== true || group.every((step) => getRecipe(step)?.attemptOf !== undefined);
 }
