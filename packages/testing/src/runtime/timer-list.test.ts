@@ -1,3 +1,4 @@
+import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { TimerList } from './timer-list.ts';
 
@@ -19,4 +20,20 @@ it('removes a timer once, and keeps the others', () => {
   list.add(late);
   expect([list.nextUs, list.remove(early), list.remove(early), list.nextUs]).toEqual([10, true, false, 20]);
   expect([list.remove(late), list.nextUs]).toEqual([true, Number.POSITIVE_INFINITY]);
+});
+
+it('agrees with a sorted list after any additions and removals', () => {
+  const action = fc.record({ atUs: fc.nat(20), removedIndex: fc.option(fc.nat(), { freq: 2 }) });
+  const property = fc.property(fc.array(action, { minLength: 40, maxLength: 80 }), (actions) => {
+    const list = new TimerList();
+    const model: ReturnType<typeof createTimer>[] = [];
+    for (const { atUs, removedIndex } of actions) {
+      model.push(createTimer(atUs));
+      list.add(model.at(-1) as (typeof model)[number]);
+      if (removedIndex !== null) for (const timer of model.splice(removedIndex % model.length, 1)) list.remove(timer);
+      const due = model.filter((timer) => timer.atUs <= atUs).toSorted((a, b) => a.atUs - b.atUs);
+      expect(list.listDue(atUs).map((timer) => model.indexOf(timer))).toEqual(due.map((timer) => model.indexOf(timer)));
+    }
+  });
+  fc.assert(property, { seed: 1, numRuns: 30 });
 });
