@@ -199,6 +199,23 @@ describe('a story', () => {
     expect(new Set(text.match(/(?<=job )\S+(?= starts attempt)/g))).toEqual(new Set(['order-b']));
   });
 
+  test.each([
+    ['overwrites', "store.put('seats/a7', 'o2')", "put('seats/a7', 'o2')"],
+    ['deletes', "store.delete({ prefix: 'seats/' })", "delete({ prefix: 'seats/' })"],
+  ])('about a victim shows the job that %s its key', async (_, damage, call) => {
+    const text = await tell(
+      `await orders.addAll(['o1', 'o2', 'o3'].map((id) => ({ id, value: null })));
+      await orders.work(async ({ id }) => {
+        if (id === 'o1') await store.put('seats/a7', id);
+        if (id === 'o2') await ${damage};
+        if (id === 'o3') await store.put('meals/o3', id).then(() => call('/end'));
+      }, options);`,
+      'o1 has no seat',
+    );
+    expect(text).toContain(`For job o2, member 1 calls \`${call}\``);
+    expect(text).not.toContain('meals');
+  });
+
   test('keeps a repeated job if the numbers of the violation may be counts instead of ids', async () => {
     const text = await tell(
       `await orders.addAll(['1', '2', '3', '4', '5'].map((id) => ({ id, value: null })));

@@ -111,11 +111,9 @@ export class ClusterObserver {
     const fullCall = `${name}(${args.map(formatValue).join(', ')})`;
     const call = shorten(fullCall);
     const isRepeated = this.#unknownCalls.delete(fullCall);
-    const details = {
-      type: 'recipe',
-      topic: fullCall,
-      keys: KEY_METHODS.has(name) && typeof args[0] === 'string' ? [args[0]] : [],
-    } as const;
+    const key: unknown = KEY_METHODS.has(name) ? (Object(args[0]).prefix ?? args[0]) : undefined;
+    const keys = typeof key === 'string' ? [key] : [];
+    const details = { type: 'recipe', topic: fullCall, keys, writtenKeys: name === 'get' ? [] : keys } as const;
     report({
       ...details,
       data: `calls \`${call}\` on ${member}${isRepeated ? ' again' : ''}`,

@@ -46,14 +46,13 @@ export class TransactionReporter {
     const list = (verb: string, accesses: readonly Access[]): string[] =>
       accesses.length === 0 ? [] : [`${verb} ${accesses.map(([, phrase]) => phrase).join(', ')}`];
     const data = `in a transaction ${[...list('reads', reads), ...list('writes', changes)].join(' and ')}`;
-    this.#report({ type: 'recipe', data, keys, topic: data });
+    const details = { type: 'recipe', keys, writtenKeys: changes.map(([key]) => key), topic: data } as const;
+    this.#report({ ...details, data });
     const reportOutcome = (brief: string, isNotable = false): void =>
       this.#report({
-        type: 'recipe',
+        ...details,
         data: `${brief} its transaction on ${keys[0]}`,
         brief: `${brief} it`,
-        keys,
-        topic: data,
         isNotable,
       });
     committing?.then(

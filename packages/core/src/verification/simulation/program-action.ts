@@ -122,6 +122,8 @@ export type ProgramAction<Data = string> =
       readonly job?: { readonly id: string; readonly data?: Json };
       /** The keys that the action reads or writes. */
       readonly keys?: readonly string[];
+      /** The keys and prefixes that the action writes or deletes. */
+      readonly writtenKeys?: readonly string[];
       /** Whether a step or a wait of a job starts. */
       readonly startsStep?: boolean;
       /** Connects the start of a step, a call or a transaction with its outcome. */

@@ -4,9 +4,9 @@
  * A *thread* is a job with all its attempts, a client's operation, or the handling of another request. Its steps may be
  * at several members. A *culprit* is a thread that the story tells in full.
  */
-import type { ProgramAction } from '../program-action.ts';
-import type { Json } from '../protocol.ts';
-import { isFaultStep, type StoryStep } from './step.ts';
+import { findInterference } from './interference.ts';
+import { listIdentities, Names } from './names.ts';
+import { getRecipe, isFaultStep, type StoryStep } from './step.ts';
 
 export interface Thread {
   readonly type: 'job' | 'operation' | 'request';
@@ -21,52 +21,29 @@ export interface NarrowedStory {
   readonly threadOf: (step: StoryStep) => Thread | undefined;
 }
 
-type Recipe = Extract<ProgramAction, { type: 'recipe' }>;
-
-const WORD_CHARACTER = /[\p{L}\p{N}_-]/u;
-
-/** The ids and keys that a violation names. */
-class Names {
-  readonly #names: readonly string[];
-
-  /** Looks for ids, keys and ends of keys in the sentence. Without any, a value of a job may stand for that job. */
-  constructor(steps: readonly StoryStep[], sentence: string) {
-    const recipes = steps.flatMap((step) => getRecipe(step) ?? []);
-    const findMentioned = (candidates: readonly string[]): string[] =>
-      [...new Set(candidates)].filter((candidate) => mentions(sentence, candidate));
-    const keys = [...new Set(recipes.flatMap(({ keys = [] }) => keys))];
-    const names = findMentioned([
-      ...recipes.flatMap(({ job }) => job?.id ?? []),
-      ...keys.map((key) => (mentions(sentence, key) ? key : key.slice(key.lastIndexOf('/') + 1))),
-    ]);
-    const values = findMentioned(recipes.flatMap(({ job }) => listLeaves(job?.data ?? null)));
-    this.#names = names.every(isNumber) ? [...names, ...values] : names;
-  }
-
-  /** A number in a violation may be a count instead of an id. */
-  get areAmbiguous(): boolean {
-    return this.#names.every(isNumber);
-  }
-
-  readonly occurIn = (text: string): boolean => this.#names.some((name) => mentions(text, name));
-  readonly areUsedBy = (step: StoryStep): boolean => listSubjects(step).some(this.occurIn);
-}
-
 /** Returns null if the violation names nothing that a job or an operation has used. */
 export function narrowToCulprits(steps: readonly StoryStep[]): NarrowedStory | null {
   const violation = steps.at(-1);
   if (violation?.event.type !== 'violation') return null;
-  const names = new Names(steps, violation.event.sentence);
   const threadsById = assignThreads(steps);
   const threads = [...new Set(threadsById.values())];
+  const repeatedJobs = threads.filter((thread) => thread.steps.filter((step) => getRecipe(step)?.attemptOf).length > 1);
+  const names = new Names(
+    steps,
+    violation.event.sentence,
+    repeatedJobs.flatMap((thread) => thread.steps),
+  );
   const culprits = new Set(findCulprits(threads, names));
   if (culprits.size === 0) return null;
+  if (names.areAllNumbers) for (const thread of repeatedJobs) culprits.add(thread);
   if (violation.event.isExact === true)
     for (const [id, thread] of threadsById) if (violation.causes.includes(id)) culprits.add(thread);
 
+  const affectsCulprits = findInterference([...culprits].flatMap((thread) => thread.steps));
+  const isRelevant = (step: StoryStep): boolean => names.areUsedBy(step) || affectsCulprits(step) || isPrint(step);
   const threadSteps = new Map(
     threads
-      .flatMap((thread) => (culprits.has(thread) ? tellInFull(thread) : tellMentions(thread, names)))
+      .flatMap((thread) => (culprits.has(thread) ? tellInFull(thread) : tellOnly(thread, isRelevant)))
       .map((step) => [step.id, step]),
   );
   const firstId = Math.min(...[...culprits].map((thread) => thread.steps[0]?.id ?? 0));
@@ -87,22 +64,16 @@ export function narrowToCulprits(steps: readonly StoryStep[]): NarrowedStory | n
   return { steps: steps.flatMap((step) => tell(step) ?? []), threadOf, culprits, threads };
 }
 
-export function getRecipe({ event }: StoryStep): Recipe | undefined {
-  return event.type === 'did' && event.deed.type === 'recipe' ? event.deed : undefined;
-}
-
 /**
  * Returns the threads that are named, and the jobs that use a name again when they are replayed. Without either, all
  * threads that use a name are culprits. Otherwise those only share a key, as all orders share a counter.
  */
 function findCulprits(threads: readonly Thread[], names: Names): Thread[] {
   const involved = threads.filter(({ type, steps }) => type !== 'request' && steps.some(names.areUsedBy));
-  if (involved.length === 0) return [];
   const suspects = involved.filter(
     (thread) => thread.steps.flatMap(listIdentities).some(names.occurIn) || repeatsItself(thread, names.areUsedBy),
   );
-  const repeated = names.areAmbiguous ? threads.filter((thread) => repeatsItself(thread, () => true)) : [];
-  return [...(suspects.length > 0 ? suspects : involved), ...repeated];
+  return suspects.length > 0 ? suspects : involved;
 }
 
 /** Whether two attempts of a job have a matching action in the same step and at the same source lines. */
@@ -158,14 +129,22 @@ function omitEchoes({ steps }: Thread): StoryStep[] {
   });
 }
 
-/** Returns the actions of a folded thread that use a name, each with the start of the step in which it happens. */
-function tellMentions({ steps }: Thread, names: Names): StoryStep[] {
+/** Returns the relevant actions of a folded thread, each with the start of the job's step in which it happens. */
+function tellOnly({ steps }: Thread, isRelevant: (step: StoryStep) => boolean): StoryStep[] {
+  const stepTopics = listStepTopics(steps);
   let stepStart: StoryStep | undefined;
-  return steps.flatMap((step) => {
+  return steps.flatMap((step, index) => {
     if (getRecipe(step)?.startsStep === true) stepStart = step;
-    const told = step.event.type === 'did' && names.areUsedBy(step) ? [stepStart ?? step, step] : [];
-    return told.map((each) => withSourceLines(each, 0));
+    if (step.event.type !== 'did' || !isRelevant(step)) return [];
+    const action = withSourceLines(step, isCall(step) ? 1 : 0);
+    return stepStart === undefined || stepTopics[index] === undefined
+      ? action
+      : [withSourceLines(stepStart, 0), action];
   });
+}
+
+function isPrint({ event }: StoryStep): boolean {
+  return event.type === 'did' && event.deed.type === 'print';
 }
 
 /**
@@ -214,36 +193,4 @@ function isIncident({ event }: StoryStep): boolean {
   if (event.type !== 'did') return event.type === 'leads';
   const { deed } = event;
   return deed.type === 'exit' || deed.type === 'throw' || (deed.type === 'recipe' && deed.isLoss === true);
-}
-
-/** Returns the texts by which a violation can name the step's job or operation. */
-function listIdentities(step: StoryStep): string[] {
-  if (step.event.type === 'asked') return listLeaves([step.event.operation.key, step.event.operation.value] as Json);
-  const job = getRecipe(step)?.job;
-  return job === undefined ? [] : [job.id, ...listLeaves(job.data ?? null)];
-}
-
-/** Returns the texts that say what a step is about. A response is not among them, because it may list all jobs. */
-function listSubjects(step: StoryStep): string[] {
-  const deed = step.event.type === 'did' ? step.event.deed : undefined;
-  if (deed?.type === 'request') return [deed.line, deed.data];
-  if (deed?.type === 'print' || deed?.type === 'command') return [deed.data];
-  return [...listIdentities(step), ...(getRecipe(step)?.keys ?? [])];
-}
-
-function listLeaves(value: Json): string[] {
-  if (typeof value === 'string' || typeof value === 'number') return [String(value)];
-  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(listLeaves) : [];
-}
-
-/** Whether `name` occurs in `text` as a whole word. */
-function mentions(text: string, name: string): boolean {
-  if (name === '') return false;
-  for (let index = text.indexOf(name); index >= 0; index = text.indexOf(name, index + 1))
-    if (!WORD_CHARACTER.test(text.charAt(index - 1) + text.charAt(index + name.length))) return true;
-  return false;
-}
-
-function isNumber(text: string): boolean {
-  return /^[\d.-]+$/.test(text);
 }

@@ -8,11 +8,11 @@ import { formatList } from '../../../base/format-list.ts';
 import { formatDuration, formatMilliseconds, plural, toPrintable } from '../../checkers/drawing/describe.ts';
 import type { ProgramAction, SourceLine } from '../program-action.ts';
 import type { Json } from '../protocol.ts';
-import { getRecipe, isCall, type NarrowedStory, narrowToCulprits, type Thread } from './culprits.ts';
+import { isCall, type NarrowedStory, narrowToCulprits, type Thread } from './culprits.ts';
 import { capitalize, describeChanges, formatOperation, formatProtocolSteps, type StoryMoment } from './format.ts';
 import { findMentions } from './mentions.ts';
 import { hasProgramActions } from './program-slice.ts';
-import { isFaultStep, type StoryEvent, type StoryStep } from './step.ts';
+import { getRecipe, isFaultStep, type StoryEvent, type StoryStep } from './step.ts';
 
 type ActionEvent = Extract<StoryEvent, { type: 'did' }>;
 type ActionOfType<Type extends ProgramAction['type']> = Extract<ProgramAction, { type: Type }>;
@@ -22,6 +22,8 @@ const LATE_THRESHOLD_US = 20_000;
 const MAX_JSON_CHARACTERS = 400;
 /** Enough for a job with as many steps as a queue allows, and several attempts. */
 const MAX_CULPRIT_ENTRIES = 500;
+/** A few entries of other jobs may be the race that explains the violation, so all of them are shown. */
+const MAX_UNCOLLAPSED_OTHERS = 12;
 /** An entry has one time and is one sentence, so it covers only a few steps of a thread, which follow closely. */
 const MAX_ENTRY_STEPS = 8;
 const MAX_ENTRY_US = 1_000_000;
@@ -67,10 +69,14 @@ function formatProgramSteps(steps: readonly StoryStep[], maxEntries: number): Re
 function formatNarrowed(story: NarrowedStory, maxEntries: number): ReportEntry[] {
   const allEntries = groupIntoEntries(story.steps, story);
   const culpritCount = allEntries.filter(({ isCulprit }) => isCulprit).length;
-  const collapsed = collapseRecurring(
-    allEntries.map((entry) => (entry.isCulprit || entry.isFault ? { ...entry, dedupText: null } : entry)),
-    (entry) => keyIgnoringValues({ ...entry, origin: '' }),
-  );
+  const otherCount = allEntries.filter(({ isCulprit, isFault }) => !isCulprit && !isFault).length;
+  const collapsed =
+    otherCount <= MAX_UNCOLLAPSED_OTHERS
+      ? allEntries
+      : collapseRecurring(
+          allEntries.map((entry) => (entry.isCulprit || entry.isFault ? { ...entry, dedupText: null } : entry)),
+          (entry) => keyIgnoringValues({ ...entry, origin: '' }),
+        );
   const entries =
     culpritCount > MAX_CULPRIT_ENTRIES
       ? abridgeEntries(allEntries, story.steps, maxEntries)

@@ -138,6 +138,11 @@ export function isFaultStep({ event }: StoryStep): boolean {
   return event.deed.type === 'responseFault' || (event.deed.type === 'recipe' && event.deed.isFault === true);
 }
 
+/** Returns the step's action if Polder's client has reported it. */
+export function getRecipe({ event }: StoryStep): Extract<ProgramAction, { type: 'recipe' }> | undefined {
+  return event.type === 'did' && event.deed.type === 'recipe' ? event.deed : undefined;
+}
+
 /** Returns the leaf fields that differ between two states. Arrays are compared as a whole. */
 export function diffStates(before: Json, after: Json, field = ''): StateChange[] {
   if (!isObject(before) || !isObject(after)) {
