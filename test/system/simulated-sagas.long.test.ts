@@ -105,6 +105,13 @@ describe('a crash at a step', () => {
     expect(await replayCrash(handler('charge'))).toMatchObject({ faults: { crash: 1 }, lines: [], unplayed: [] });
   });
 
+  test('that was removed leaves no restart in the story', async () => {
+    const failing = scenario({ replicas: await loadService("await call('/a'); throw new Error('the end');") });
+    const script = [{ atUs: 1, do: 'fault', fault: { type: 'restart', member: 1 } }];
+    const { story } = await narrateRun(failing, 1, { ...(await record(failing, 1)).trace, script });
+    expect(formatStory(story, { members: 2 })).toMatch(/^(?!.*starts again).*GET \/a/s);
+  });
+
   test('is reported as unplayed once the step has another name', async () => {
     expect((await replayCrash(handler('pay'))).unplayed).toEqual([expect.stringContaining('step "charge"')]);
   });

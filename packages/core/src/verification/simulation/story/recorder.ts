@@ -97,6 +97,8 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   readonly #actionSteps = new Map<number, number>();
   /** The step of the client's invocation, by request ID. */
   readonly #stepByRequest = new Map<number, number>();
+  /** The members that have crashed since their last `restart` fault. */
+  readonly #crashedMembers = new Set<number>();
   /** What each member's latest crash did to its files. The report shows this after the fault. */
   readonly #crashLosses = new Map<number, readonly StoryEvent[]>();
 
@@ -177,6 +179,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
 
   onCrash(member: number, isAfterCrash: boolean): void {
     const readFile = (path: string) => this.#run.simulation.member(member).world.files.contents(path);
+    this.#crashedMembers.add(member);
     if (isAfterCrash) this.#crashLosses.set(member, this.#actions.findLosses(member, readFile));
     else this.#actions.beforeCrash(member, readFile);
   }
@@ -390,6 +393,8 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
       const { fault } = faultTimes[this.#faultIndex] as (typeof faultTimes)[number];
       if (this.#faultIndex === healIndex) this.#addStep(0, [], { type: 'healed' });
       const member = 'member' in fault ? fault.member : 0;
+      // Shrinking may have removed the crash before a restart, which then does nothing.
+      if (fault.type === 'restart' && !this.#crashedMembers.delete(member)) continue;
       const step = this.#addStep(member, [], { type: 'fault', fault });
       if (fault.type === 'crash' || fault.type === 'wipe') this.#resetRecord(member);
       if (member !== 0) this.#getRecord(member).triggers = [step];
