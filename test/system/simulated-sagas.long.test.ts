@@ -223,6 +223,18 @@ describe('a story', () => {
     expect(text).not.toContain('meals');
   });
 
+  test('is not narrowed by a word that happens to end a key', async () => {
+    const text = await tell(
+      `await orders.addAll(['admin', 'mailer'].map((id) => ({ id, value: null })));
+      await orders.work(async ({ id }) => {
+        if (id === 'admin') await store.put('templates/invoice', 'Dear');
+        else for (const path of ['/send', '/end']) await call(path);
+      }, options);`,
+      'somebody got an invoice twice',
+    );
+    expect(text).toContain('GET /send');
+  });
+
   test('keeps a repeated job if the numbers of the violation may be counts instead of ids', async () => {
     const text = await tell(
       `await orders.addAll(['1', '2', '3', '4', '5'].map((id) => ({ id, value: null })));

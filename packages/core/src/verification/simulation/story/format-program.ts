@@ -184,9 +184,9 @@ function groupIntoEntries(steps: readonly StoryStep[], story?: NarrowedStory): R
 
 /** Where the steps of several jobs interleave, a sentence may not say by itself which one it is about. */
 function withJobName(text: string, thread: Thread | undefined): string {
-  const id = thread?.type === 'job' ? getRecipe(thread.steps[0] as StoryStep)?.job?.id : undefined;
-  const name = `job ${toPrintable(id ?? '')}`;
-  return id === undefined || text.includes(name) ? text : `For ${name}, ${text.replace(/^M/, 'm')}`;
+  const start = thread?.type === 'job' ? getRecipe(thread.steps[0] as StoryStep) : undefined;
+  const name = toPrintable(start?.job === undefined ? (start?.attemptOf ?? '') : `job ${start.job.id}`);
+  return text.includes(name) ? text : `For ${name}, ${text.replace(/^M/, 'm')}`;
 }
 
 /** Returns the jobs and scheduled runs that start more than once. */

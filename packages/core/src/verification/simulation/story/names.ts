@@ -8,7 +8,7 @@ export class Names {
   readonly #names: readonly string[];
 
   /**
-   * Looks for ids, keys and ends of keys in the sentence. Without any, a value of a job may stand for that job. A number
+   * Looks for ids, keys and ends of keys in the sentence. Without an id, a value of a job may stand for that job. A number
    * may be a count instead, so it is a name only if it identifies a job in `repeatedSteps`.
    */
   constructor(steps: readonly StoryStep[], sentence: string, repeatedSteps: readonly StoryStep[]) {
@@ -19,11 +19,11 @@ export class Names {
         (name) => mentions(sentence, name) && (!isNumber(name) || suspectNames.has(name)),
       );
     const keys = [...new Set(recipes.flatMap(({ keys = [] }) => keys))];
-    const names = findMentioned([
-      ...recipes.flatMap(({ job }) => job?.id ?? []),
-      ...keys.map((key) => (mentions(sentence, key) ? key : key.slice(key.lastIndexOf('/') + 1))),
-    ]);
-    this.#names = names.length > 0 ? names : findMentioned(recipes.flatMap(({ job }) => listLeaves(job?.data ?? null)));
+    const keyEnds = keys.flatMap((key) => (mentions(sentence, key) ? [] : key.slice(key.lastIndexOf('/') + 1)));
+    const ids = findMentioned(recipes.flatMap(({ job }) => job?.id ?? []));
+    const values = ids.length > 0 ? [] : recipes.flatMap(({ job }) => listLeaves(job?.data ?? null));
+    // An end without a digit is rather a word of the sentence than an id.
+    this.#names = [...ids, ...findMentioned([...keys, ...keyEnds.filter((end) => /\d/.test(end)), ...values])];
   }
 
   get areAllNumbers(): boolean {
