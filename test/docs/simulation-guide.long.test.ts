@@ -98,7 +98,9 @@ test('the workflow sleeps for a day and times out after a week, but not if only 
   expect(story.at(-1)?.event).toMatchObject({ rule: 'Liveness', sentence: expect.stringMatching(/sent: \/reminder$/) });
   const text = formatStory(story, { members: 3, widthColumns: 2_000 });
   expect(text.match(/(?<=All members stand still for )\d+/g)).toEqual(['24', '24', '24', '24', '23']);
-  expect(text).toMatch(/starts sleep "patience".*stand still.*wakes up.*GET \/reminder.*starts receive "approval"/s);
+  expect(text).toMatch(
+    /starts sleep "patience".*stand still.*replayed after a wait.*GET \/reminder.*starts receive "approval"/s,
+  );
 });
 
 describe('the Node service', () => {

@@ -164,7 +164,9 @@ describe('a story', () => {
     const text = await tell(picking(jobs), 'o2 has an item too many');
     const items = Array.from({ length: 70 }, (_, index) => index + 1).toSpliced(7, 0, 7);
     expect(text.match(/(?<=sends GET )\/o\d+\/\d+/g)).toEqual(items.map((item) => `/o2/${item}`));
-    expect(text).toMatch(/fails: no answer.*starts attempt 2.*starts receive "packed".*wakes up.*by its timeout/s);
+    expect(text).toMatch(
+      /fails: no answer.*starts attempt 2.*starts receive "packed".*replayed after a wait.*by its timeout/s,
+    );
     const keys = text.match(/(?<=idempotency key `)[^`]*\/pick-7(?=`)/g);
     expect(keys).toEqual([expect.any(String), keys?.[0]]);
     expect(text).toContain('leaves out 2 other jobs');
@@ -246,6 +248,14 @@ describe('a story', () => {
       'there are 6 charges for 5 orders',
     );
     expect(text).toMatch(/job 1 starts attempt 1.*job 1 starts attempt 2/s);
+  });
+
+  test('tells what a transaction had read when its function threw', async () => {
+    const text = await tell(
+      `await store.transact(async (t) => { await t.get('stock'); throw new Error('sold out'); }).catch(() => call('/end'));`,
+      'the books are wrong',
+    );
+    expect(text).toContain('in a transaction reads stock (absent) and gives up with `Error: sold out`');
   });
 
   test('tells which attempt of a transaction had a conflict, and omits the keys of the queue', async () => {

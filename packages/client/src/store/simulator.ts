@@ -12,6 +12,7 @@ interface ActionDetails {
 /** Implemented by `TransactionReporter` in `@polder/testing`. */
 export interface TransactionReporter {
   onRead(key: unknown, entries: readonly Entry[]): void;
+  onAborted(error: unknown): void;
   onCommit(writes: readonly Step[], committing: Promise<{ readonly succeeded: boolean } | null> | null): void;
 }
 

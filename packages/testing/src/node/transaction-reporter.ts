@@ -36,6 +36,15 @@ export class TransactionReporter {
     this.#reads.set(toText(key), `the keys ${place} ${toText(key)} (${entries.length})`);
   }
 
+  /** Called if the transaction's function or one of its reads has failed. */
+  onAborted(error: unknown): void {
+    const reads = [...this.#reads].filter(isOfProgram);
+    this.#reads.clear();
+    const start =
+      reads.length === 0 ? 'gives up a transaction' : `in a transaction reads ${listPhrases(reads)} and gives up`;
+    this.#report({ type: 'recipe', data: `${start} with ${quote(String(error))}`, keys: reads.map(([key]) => key) });
+  }
+
   /** The writes are reported before their outcome, because a process may crash after they were applied. */
   onCommit(writes: readonly Write[], committing: Promise<{ readonly succeeded: boolean } | null> | null): void {
     const reads = [...this.#reads].filter(isOfProgram);
@@ -44,7 +53,7 @@ export class TransactionReporter {
     const keys = [...reads, ...changes].map(([key]) => key);
     if (keys.length === 0) return;
     const list = (verb: string, accesses: readonly Access[]): string[] =>
-      accesses.length === 0 ? [] : [`${verb} ${accesses.map(([, phrase]) => phrase).join(', ')}`];
+      accesses.length === 0 ? [] : [`${verb} ${listPhrases(accesses)}`];
     const data = `in a transaction ${[...list('reads', reads), ...list('writes', changes)].join(' and ')}`;
     const details = { type: 'recipe', keys, writtenKeys: changes.map(([key]) => key), topic: data } as const;
     this.#report({ ...details, data });
@@ -68,6 +77,10 @@ export class TransactionReporter {
 function describeWrite(write: Write): Access[] {
   if (write.type === 'put') return [[toText(write.key), `${toText(write.key)} = ${quote(toText(write.value))}`]];
   return write.type === 'delete' ? [[toText(write.span.from), `a deletion of ${toText(write.span.from)}`]] : [];
+}
+
+function listPhrases(accesses: readonly Access[]): string {
+  return accesses.map(([, phrase]) => phrase).join(', ');
 }
 
 function isOfProgram([key]: Access): boolean {

@@ -126,7 +126,7 @@ export class OpenWaits {
       await log.saveAlone(change).catch((error: unknown) => Promise.reject(explainIfTooLarge(error, wait)));
     else if (findMessage(log.workflow, wait) === undefined) await log.save(change);
     findObserver()?.report(
-      `starts ${type} "${name}" of job ${this.#attempt.job.payload.id}${wait.dueMs === undefined ? '' : ` for ${type === 'sleep' ? '' : 'at most '}${(wait.dueMs - wait.startedMs) / 1_000} s`}`,
+      `starts ${type} "${name}" of job ${this.#attempt.job.payload.id}${wait.dueMs === undefined ? '' : ` for ${type === 'sleep' ? '' : 'at most '}${Math.max(0, wait.dueMs - wait.startedMs) / 1_000} s`}`,
       { startsStep: true },
     );
     return wait;
