@@ -14,7 +14,8 @@ function createFindings() {
 
 test('the trace is on disk by the time its violation is printed', async () => {
   const findings = createFindings();
-  const thread = { run: async () => parseTrace(readFileSync(TRACE_URL, 'utf8')) } as unknown as WorkerThread;
+  const report = { violation: VIOLATION, trace: parseTrace(readFileSync(TRACE_URL, 'utf8')) };
+  const thread = { run: async () => report } as unknown as WorkerThread;
   const print = vi.fn(() => existsSync(findings.tracePath(VIOLATION)));
   await findings.record(VIOLATION, thread, print);
   expect(print).toHaveReturnedWith(true);
