@@ -16,6 +16,13 @@ test('an armed crash hits the next of its members at its point, once', () => {
   expect(passes.map(([member, point]) => points.pass(member, at(point)) !== null)).toEqual([false, false, true, false]);
 });
 
+test('a crash at an early step lets a job reach a late step that was armed before it', () => {
+  const points = new NamedCrashPoints();
+  for (const point of ['late', 'early']) points.arm(point, CRASH);
+  for (const point of ['early', 'late', 'early']) points.pass(1, at(point));
+  expect(points.crashes.map(({ point }) => point)).toEqual(['late', 'early']);
+});
+
 test('a crash that is armed for unseen points waits for a new name', () => {
   const points = new NamedCrashPoints();
   points.pass(3, at('charge'));

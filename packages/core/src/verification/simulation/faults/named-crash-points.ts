@@ -23,7 +23,8 @@ export const UNSEEN_POINT = '';
 export class NamedCrashPoints {
   readonly crashes: AimedCrash[] = [];
   readonly #membersByPoint = new Map<string, Set<number>>();
-  readonly #armedByPoint = new Map<string, ArmedCrash>();
+  /** In the order of arming. */
+  readonly #armedByPoint = new Map<string, { readonly crash: ArmedCrash; passCount: number }>();
   readonly #armingCounts = new Map<string, number>();
 
   /** Returns the points that any of these members has passed, and that have been armed least often. */
@@ -41,7 +42,7 @@ export class NamedCrashPoints {
   }
 
   arm(point: string, crash: ArmedCrash): void {
-    this.#armedByPoint.set(point, crash);
+    this.#armedByPoint.set(point, { crash, passCount: 0 });
     this.#armingCounts.set(point, (this.#armingCounts.get(point) ?? 0) + 1);
   }
 
@@ -55,12 +56,19 @@ export class NamedCrashPoints {
     const passedBy = this.#membersByPoint.get(point);
     this.#membersByPoint.set(point, (passedBy ?? new Set<number>()).add(member));
     for (const target of passedBy === undefined ? [point, UNSEEN_POINT] : [point]) {
-      const crash = this.#armedByPoint.get(target);
-      if (crash?.members.includes(member) !== true) continue;
+      const armed = this.#armedByPoint.get(target);
+      if (armed?.crash.members.includes(member) !== true) continue;
+      // It yields once to each crash that was armed before it. Otherwise no job would survive until its late steps.
+      if (target !== UNSEEN_POINT && armed.passCount++ < this.#countArmedBefore(target)) continue;
+      const { crash } = armed;
       this.#armedByPoint.delete(target);
       this.crashes.push({ ...visit, members: crash.members, power: crash.power });
       return crash;
     }
     return null;
+  }
+
+  #countArmedBefore(point: string): number {
+    return [...this.#armedByPoint.keys()].filter((each) => each !== UNSEEN_POINT).indexOf(point);
   }
 }
