@@ -44,7 +44,7 @@ describe('an invalid argument is rejected with a usage example', () => {
     ['faults[0] must be a fault, such as crash() or network.any(), but is a list', () => swarm(asInvalid([crash()]))],
     ['invariants[0] must be an object with name and holds', () => base.always(asInvalid('rule'))],
     ['predicate must be a function', () => base.sometimes('seen', asInvalid())],
-    ['options must be an object with withinUs and holds', () => base.eventually('agree', asInvalid())],
+    ['options must be an object with withinUs, skipUs and holds', () => base.eventually('agree', asInvalid())],
     ['checks[0] must be a check', () => base.check(asInvalid(linearizable))],
     [
       'the value of a read must be a list of balances',
