@@ -22,7 +22,7 @@ it('removes a timer once, and keeps the others', () => {
   expect([list.remove(late), list.nextUs]).toEqual([true, Number.POSITIVE_INFINITY]);
 });
 
-it('agrees with a sorted list after any additions and removals', () => {
+it('agrees with a sorted list after any additions and removals', async () => {
   const action = fc.record({ atUs: fc.nat(20), removedIndex: fc.option(fc.nat(), { freq: 2 }) });
   const property = fc.property(fc.array(action, { minLength: 40, maxLength: 80 }), (actions) => {
     const list = new TimerList();
@@ -35,5 +35,5 @@ it('agrees with a sorted list after any additions and removals', () => {
       expect(list.listDue(atUs).map((timer) => model.indexOf(timer))).toEqual(due.map((timer) => model.indexOf(timer)));
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 30 });
+  await fc.assert(property, { seed: 1, numRuns: 30 });
 });
