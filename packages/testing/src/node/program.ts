@@ -272,16 +272,9 @@ function startMember<State>(
       options.print?.(`${(host.nowUs() / 1_000).toFixed(1)} ms, member ${member}: ${line}`);
     },
   });
-  // The client is part of the scenario, not of the program, so its `fetch` runs with Node's real globals. The client
-  // also keeps running when the program's process gets SIGTERM.
   const handles = new Set<Handle>();
   const enterClient = (): void => void (machine.current = null);
-  const simulatedFetch = createFetch({ host, network, handles, enterProcess: enterClient, isClient: true });
-  const fetch: Client['fetch'] = async (...args) => {
-    const response = await withRealGlobals(() => simulatedFetch(...args));
-    host.countResponse(getRouteName(...args), response.status);
-    return response;
-  };
+  const fetch = createClientFetch({ host, network, handles, enterProcess: enterClient });
   const withClientGlobals = createGlobalsRunner(host, fetch);
   let onFrame: Program['onFrame'] = (from, frame) => nextTick(() => network.onFrame(from, frame));
   return {
@@ -312,6 +305,19 @@ function startMember<State>(
         void performOperation(operation, client, options).then((result) => host.answer(id, result));
       });
     },
+  };
+}
+
+/**
+ * The client is part of the scenario, not of the program, so its `fetch` runs with Node's real globals. The client also
+ * keeps running when the program's process gets SIGTERM.
+ */
+function createClientFetch(context: Omit<Parameters<typeof createFetch>[0], 'isClient'>): Client['fetch'] {
+  const simulatedFetch = createFetch({ ...context, isClient: true });
+  return async (...args) => {
+    const response = await withRealGlobals(() => simulatedFetch(...args));
+    context.host.countResponse(getRouteName(...args), response.status);
+    return response;
   };
 }
 
