@@ -38,8 +38,7 @@ export class TransactionReporter {
 
   /** Called if the transaction's function or one of its reads has failed. */
   onAborted(error: unknown): void {
-    const reads = [...this.#reads].filter(isOfProgram);
-    this.#reads.clear();
+    const reads = this.#takeReads();
     const start =
       reads.length === 0 ? 'gives up a transaction' : `in a transaction reads ${listPhrases(reads)} and gives up`;
     this.#report({ type: 'recipe', data: `${start} with ${quote(String(error))}`, keys: reads.map(([key]) => key) });
@@ -47,9 +46,8 @@ export class TransactionReporter {
 
   /** The writes are reported before their outcome, because a process may crash after they were applied. */
   onCommit(writes: readonly Write[], committing: Promise<{ readonly succeeded: boolean } | null> | null): void {
-    const reads = [...this.#reads].filter(isOfProgram);
+    const reads = this.#takeReads();
     const changes = writes.flatMap(describeWrite).filter(isOfProgram);
-    this.#reads.clear();
     const keys = [...reads, ...changes].map(([key]) => key);
     if (keys.length === 0) return;
     const list = (verb: string, accesses: readonly Access[]): string[] =>
@@ -71,6 +69,13 @@ export class TransactionReporter {
           ? reportOutcome('fails to commit')
           : reportOutcome('may or may not have committed', true),
     );
+  }
+
+  /** Returns the program's own reads, and leaves none for the next attempt. */
+  #takeReads(): Access[] {
+    const reads = [...this.#reads].filter(isOfProgram);
+    this.#reads.clear();
+    return reads;
   }
 }
 
