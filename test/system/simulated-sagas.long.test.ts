@@ -250,6 +250,19 @@ describe('a story', () => {
     expect(text).toMatch(/job 1 starts attempt 1.*job 1 starts attempt 2/s);
   });
 
+  test('is told of a handler that puts a bigint and a cycle into the value of its job', async () => {
+    const text = await tell(
+      `await orders.add({ cents: 5 }, { id: 'o1' });
+      await orders.work(async (job) => {
+        Object.assign(job.value, { cents: 5n, self: job.value });
+        await job.step('charge', () => call('/charge'));
+        await call('/end');
+      }, options);`,
+      'o1 is wrong',
+    );
+    expect(text.match(/GET \/\w+/g)).toEqual(['GET /charge', 'GET /end']);
+  });
+
   test('tells what a transaction had read when its function threw', async () => {
     const text = await tell(
       `await store.transact(async (t) => { await t.get('stock'); throw new Error('sold out'); }).catch(() => call('/end'));`,

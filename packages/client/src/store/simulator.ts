@@ -27,7 +27,7 @@ interface ClientObserver {
     idempotencyKey: string | null,
   ): { onStored(value: unknown): void; onFailed(message: string): void };
   observeTransaction(): TransactionReporter | null;
-  passCrashPoint(point: string, phrase: string, subject?: unknown): void;
+  passCrashPoint(point: string, phrase: string, subject?: string): void;
   trackWork(): () => void;
   trackLease(): { readonly isRenewalPaused: boolean };
   deliver<T>(result: T): T | Promise<T>;

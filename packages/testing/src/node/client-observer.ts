@@ -81,8 +81,8 @@ export class ClientObserver {
   }
 
   /** Called when work is done but not yet recorded. If `crash()` has aimed at this point, the story gets `phrase`. */
-  passCrashPoint(point: string, phrase: string, subject: unknown = null): void {
-    this.#host.passCrashPoint(point, JSON.stringify(subject), () => this.report(phrase));
+  passCrashPoint(point: string, phrase: string, subject = ''): void {
+    this.#host.passCrashPoint(point, subject, () => this.report(phrase));
   }
 
   /** Called when an attempt of a job or a scheduled run starts. Returns the function to call when it ends. */

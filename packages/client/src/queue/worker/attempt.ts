@@ -27,6 +27,8 @@ export class Attempt {
   readonly job: ClaimedJob;
   readonly controller: LinkedController;
   readonly trackedSignal: TrackedSignal;
+  /** The job's id, value and parent as JSON, from before the handler can change the value. Empty outside the simulator. */
+  readonly identity: string;
   postponedMs: number | null = null;
   /** Null until the handler uses a step or a wait. */
   steps: Steps | null = null;
@@ -44,6 +46,8 @@ export class Attempt {
     const { heldKey } = job.claimList.registration;
     this.queue = queue;
     this.job = job;
+    const { id, value, workflow } = job.payload;
+    this.identity = findObserver() === undefined ? '' : JSON.stringify([id, value, workflow?.parent?.id]);
     this.controller = new LinkedController(heldKey.signal);
     this.trackedSignal = new TrackedSignal(checkedSignal(this.controller, () => void heldKey.signal.aborted));
   }
@@ -91,7 +95,7 @@ export class Attempt {
     findObserver()?.passCrashPoint(
       `${part} in "${this.queue.keys.name}"`,
       `has ${done} ${part} of job ${this.job.payload.id}, but not ${pending}`,
-      [this.job.payload.id, this.job.payload.value, this.job.payload.workflow?.parent?.id],
+      this.identity,
     );
   }
 

@@ -104,7 +104,7 @@ export class AttemptRunner<T> {
     const start = claimedJob.entry.waitTypes === undefined ? 'starts' : 'is replayed after a wait in';
     findObserver()?.report(`works on "${this.#queue.keys.name}": job ${payload.id} ${start} attempt ${usedCount + 1}`, {
       attemptOf: `${this.#queue.keys.name}/${payload.id}`,
-      job: { id: payload.id, data: [payload.value, payload.workflow?.parent?.id] },
+      job: { id: payload.id, data: JSON.parse(attempt.identity) },
     });
     const onEnded = findObserver()?.trackWork();
     try {
