@@ -67,7 +67,7 @@ export async function collectStatus(cluster: LocatedCluster) {
   const rows = cluster.members.map((member, index) =>
     toStatusRow(member, responses[index] ?? null, voters, refusals.get(member.url)),
   );
-  return { rows, timeoutReason };
+  return { rows, voters, timeoutReason };
 }
 
 export function toStatusRow(
@@ -138,6 +138,14 @@ export function explainMissingLeader(rows: readonly StatusRow[]): string | null 
     initialMembers.length > 0 && initialMembers.every(({ commit, role }) => commit === 0 && role !== 'leader');
   if (!isNew) return null;
   return 'No leader yet. The first start needs 3 of 3 members, or 4 of 5. Start the missing members.';
+}
+
+/** Returns null unless the state of some member depends on a quorum that no member tells. */
+export function explainUnknownQuorum(rows: readonly StatusRow[], { names, isQuorumKnown }: Voters): string | null {
+  const isInDoubt = ({ state, name, peersReachable }: StatusRow): boolean =>
+    state === 'healthy' && !names.isSubsetOf(new Set([name, ...peersReachable]));
+  if (isQuorumKnown || !rows.some(isInDoubt)) return null;
+  return 'The quorum is unknown, because these members are too old to tell it. "healthy" assumes a majority, but PBFT needs more: try a write.';
 }
 
 export function formatStatusJson(rows: readonly StatusRow[]): string {
