@@ -11,7 +11,7 @@ export interface CompactionProgress {
   readonly revisions: readonly number[];
 }
 
-/** Returns null if the file is missing, unreadable or damaged. That only delays the next compaction. */
+/** Returns null if the file is missing or damaged. That only delays the next compaction. */
 export function readProgress(directory: string): CompactionProgress | null {
   return readChecksummedJson(join(directory, FILE));
 }

@@ -1,5 +1,5 @@
 /** Restarts with other code or other options. */
-import { rmSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
@@ -135,6 +135,11 @@ test('skipEntries is required while the log holds the skipped command', async ()
   const refusal = { code: 'InvalidOptions', message: expect.stringContaining(`skipEntries: [${skipEntries}]`) };
   await (await start(refuseTen, { ...options, skipEntries })).close();
   await expect(start(addAmount, options)).rejects.toMatchObject(refusal);
+
+  const file = join(options.dataDirectory, 'skipped-entries');
+  writeFileSync(file, '0\n');
+  await expect(start(addAmount, options)).rejects.toMatchObject({ message: expect.stringContaining('is damaged') });
+  rmSync(file);
 
   const compacting = await start(addAmount, { ...options, skipEntries, snapshots: { keepEntries: 0 } });
   await compacting.snapshot();

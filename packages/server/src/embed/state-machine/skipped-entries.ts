@@ -2,6 +2,7 @@
  * Remembers the commands that a member has skipped. While its log holds one, a start without that `skipEntries` would
  * apply it in the replay, or send it to a lagging member that applies it.
  */
+import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { PolderError } from '@polder/core/internal';
 import { readChecksummedJson, writeChecksummedJsonSync } from '../../storage/disk/checksummed-json.ts';
@@ -23,7 +24,12 @@ export class SkippedEntries {
   /** Throws `InvalidOptions` if a log that begins at `firstIndex` holds a skipped entry which is no longer listed. */
   checkLog(firstIndex: number): void {
     if (this.#path === null) return;
-    this.#recorded = readChecksummedJson<number[]>(this.#path) ?? [];
+    const recorded = readChecksummedJson<number[]>(this.#path);
+    if (recorded === null && existsSync(this.#path)) {
+      const remedy = 'Check that skipEntries is the same as at the last start, and then remove the file';
+      throw new PolderError('DiskError', `${this.#path} is damaged, so the skipped entries are unknown. ${remedy}.`);
+    }
+    this.#recorded = recorded ?? [];
     const unlisted = this.#recorded.filter((index) => index >= firstIndex && !this.#listed.includes(index));
     if (unlisted.length === 0) return;
     const problem = `This member has skipped entry ${unlisted.join(', ')}, which its log still holds`;

@@ -1,15 +1,17 @@
-/** A small file whose loss does no harm. It holds a CRC-32C in decimal, a line break, and a value as JSON. */
+/** A small file beside the log. It holds a CRC-32C in decimal, a line break, and a value as JSON. */
 import { readFileSync } from 'node:fs';
 import { crc32c, utf8 } from '@polder/core/internal';
+import { fatalSystemError } from '../../base/system-errors.ts';
 import { replaceFile, replaceFileSync } from './temporary-files.ts';
 
-/** Returns null if the file is missing, unreadable or damaged. */
+/** Returns null if the file is missing or damaged. Throws if it cannot be read, which says nothing about its content. */
 export function readChecksummedJson<Value>(path: string): Value | null {
   try {
     const [checksum, json = ''] = readFileSync(path, 'utf8').split('\n');
-    return checksum === String(crc32c(utf8(json))) ? (JSON.parse(json) as Value) : null;
-  } catch {
-    return null;
+    return json !== '' && checksum === String(crc32c(utf8(json))) ? (JSON.parse(json) as Value) : null;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+    throw fatalSystemError(`Cannot read ${path}`, error);
   }
 }
 

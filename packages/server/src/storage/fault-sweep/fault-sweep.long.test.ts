@@ -23,8 +23,7 @@ const CODES: Readonly<Record<Operation, readonly string[]>> = {
   remove: ['EIO'],
 };
 /** Operations whose failure has no consequence, and so need not be reported. */
-const BEST_EFFORT =
-  /^(remove data\/(lock|store-N-N)|write data\/lock|\w+ data\/result-checksums(\.new)?$|list (data|\.)$)/i;
+const BEST_EFFORT = /^(remove data\/(lock|store-N-N)|write data\/lock|list (data|\.)$)/i;
 
 interface Site {
   readonly kind: StateKind;
