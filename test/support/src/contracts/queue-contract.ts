@@ -335,6 +335,23 @@ export function queueContract(start: StartFixture): void {
     expect(await queue.add('added afterwards', { id: 'A' })).toEqual({ id: 'A', isNew: true });
   });
 
+  it('a taken id rejects only its own job of a full batch', async (context) => {
+    const store = await context.open();
+    const queue = store.queue<number>('mail');
+    const takenIndexes = [0, 14, 16, 98, 298];
+    for (const index of takenIndexes) await queue.add(-1, { id: `${index}` });
+    const { entries } = await store.range({ prefix: 'queues/mail/ids/' });
+    for (const lease of new Set(entries.map((entry) => entry.lease))) await context.world.revoke(lease);
+    const indexes = Array.from({ length: 300 }, (_, index) => index);
+    const results = await Promise.all(
+      indexes.map((index) =>
+        queue.add(index, { ...(index % 2 === 0 && { id: `${index}` }), ...(index % 25 === 0 && { key: 'ann' }) }),
+      ),
+    );
+    expect(indexes.filter((index) => !results[index]?.isNew)).toEqual(takenIndexes);
+    expect(await queue.status()).toMatchObject({ waiting: indexes.length });
+  });
+
   it('waiting jobs can be listed, counted, cancelled and rescheduled', async (context) => {
     const store = await context.open();
     const queue = store.queue<string>('mail');

@@ -27,7 +27,7 @@ const MAX_BATCH_JOBS = 250;
 const MAX_SCANNED_ADDS = 1_000;
 /** Half of a transaction's limit of 128 operations. The other half is reserved for nested operations. */
 const MAX_BATCH_CONDITIONS = 64;
-/** The limit of those conditions together with the nested ones of one group, which has two for each id (`add-units.ts`). */
+/** The limit of those conditions together with the nested ones of one unit, which has two for each id (`add-units.ts`). */
 const MAX_PATH_CONDITIONS = 84;
 /** A batch of replacements takes several requests. It holds no other adds, and only jobs of one queue. */
 const MAX_REPLACEMENTS_IN_FLIGHT = 16;

@@ -6,11 +6,14 @@ import { get, type Operation, put } from '../../store/operations.ts';
 import type { Lease } from '../../store/types.ts';
 import { storeJobs } from '../layout/new-jobs.ts';
 import type { SortKeyGenerator } from '../layout/sort-keys.ts';
-import { isEmpty, packOperations, when } from '../layout/transactions.ts';
+import { chunk, isEmpty, packOperations, when } from '../layout/transactions.ts';
 import { listIdHolders } from './id-expiry.ts';
 import type { AddRequest } from './producer.ts';
 
-/** Jobs that are stored or skipped together: one job, or those of a group, which must keep their order. */
+/** How many jobs without a group share a unit. Their conditions must fit `MAX_PATH_CONDITIONS` beside a full batch's. */
+const MAX_UNGROUPED_JOBS = 10;
+
+/** Jobs that are stored or skipped together: a few without a group, or those of a group, which must keep their order. */
 export interface AddUnit {
   readonly jobs: readonly AddRequest[];
   /** Written if the unit is skipped, so that a retry learns of it too. Null if no id has to be checked. */
@@ -18,8 +21,9 @@ export interface AddUnit {
 }
 
 export function toUnits(batch: readonly AddRequest[], markerKey: string): AddUnit[] {
-  const groups = Map.groupBy(batch, (job) => (job.key === undefined ? job : `${job.keys.backlog}${job.key}`));
-  return [...groups.values()].map((jobs, index) => {
+  const groups = Map.groupBy(batch, (job) => (job.key === undefined ? null : `${job.keys.backlog}${job.key}`));
+  const units = [...groups].flatMap(([group, jobs]) => (group === null ? chunk(jobs, MAX_UNGROUPED_JOBS) : [jobs]));
+  return units.map((jobs, index) => {
     return { jobs, skipKey: jobs.some(({ idKey }) => idKey !== null) ? `${markerKey}/${index}` : null };
   });
 }
