@@ -39,6 +39,11 @@ export async function hasNoJob(store: Pick<Store, 'range'>): Promise<boolean> {
   );
 }
 
+async function expireDedupKeys(context: ContractContext, store: Store): Promise<void> {
+  const { entries } = await store.range({ prefix: 'queues/mail/ids/' });
+  for (const lease of new Set(entries.map((entry) => entry.lease))) await context.world.revoke(lease);
+}
+
 export function queueContract(start: StartFixture): void {
   const it = createTestFunction(start);
 
@@ -319,13 +324,9 @@ export function queueContract(start: StartFixture): void {
   it('an id stays taken beyond the deduplication window until its job has completed', async (context) => {
     const store = await context.open();
     const queue = store.queue<string>('mail');
-    const expireDedupKeys = async (): Promise<void> => {
-      const { entries } = await store.range({ prefix: 'queues/mail/ids/' });
-      for (const lease of new Set(entries.map((entry) => entry.lease))) await context.world.revoke(lease);
-    };
     const doneValues: unknown[] = [];
     await queue.add('waits', { id: 'A' });
-    await expireDedupKeys();
+    await expireDedupKeys(context, store);
     expect(await queue.add('waits too', { id: 'A' })).toEqual({ id: 'A', isNew: false });
     const handler = async ({ value }: Job<unknown>): Promise<void> => {
       doneValues.push(value, await queue.add('added meanwhile', { id: 'A' }));
@@ -340,8 +341,7 @@ export function queueContract(start: StartFixture): void {
     const queue = store.queue<number>('mail');
     const takenIndexes = [0, 14, 16, 98, 298];
     for (const index of takenIndexes) await queue.add(-1, { id: `${index}` });
-    const { entries } = await store.range({ prefix: 'queues/mail/ids/' });
-    for (const lease of new Set(entries.map((entry) => entry.lease))) await context.world.revoke(lease);
+    await expireDedupKeys(context, store);
     const indexes = Array.from({ length: 300 }, (_, index) => index);
     const results = await Promise.all(
       indexes.map((index) =>
