@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { KvStateMachine } from '@polder/core/internal';
 import { LATEST_RELEASE } from '@polder/test-support/releases';
+import { readRepoFile } from '@polder/test-support/tree';
 import { readDocSteps, type Shell, startHosts } from './hosts.test-support.ts';
 
 const RELEASED_COMMIT = LATEST_RELEASE.commit;
@@ -93,7 +94,9 @@ await runOn([m2], upgradeStep);
 await runOn([m1], `polder transfer m2 ${LOGIN}; sleep 3; polder status ${LOGIN}; polder transfer m1 ${LOGIN}; sleep 3`);
 await runOn([m2], upgradeStep.replace('origin/main', `build-${RELEASED_COMMIT}`));
 for (const shell of [m3, m1]) await runOn([shell], upgradeStep);
-await expectReleaseCheck('');
+// Until the version is raised for the next release, the check cannot tell the two builds apart.
+const { version } = JSON.parse(readRepoFile('packages/server/package.json'));
+await expectReleaseCheck(version === LATEST_RELEASE.version ? 'upgraded' : '');
 await runOn([m2], upgradeStep);
 await expectReleaseCheck('upgraded');
 await runOn(

@@ -111,6 +111,11 @@ export function startMachine(machine: MachineName, directory: string, kept = {})
   });
 }
 
+/** Starts a ledger with a single member. */
+export function startSingleLedger(directory: string, skipEntries: number[] = []) {
+  return startReplicated({ dataDirectory: join(directory, 'a'), stateMachine: createLedger, skipEntries });
+}
+
 export function startSqlite(directory: string): Promise<Members<ReplicatedSqlite>> {
   const place = placeMembers(SQLITE_CLUSTER, directory);
   return startAll(NAMES, (name) => replicatedSqlite(place(name)));

@@ -1,6 +1,7 @@
 /** The contents of each part's `expected.json`. Archives are never rewritten, so a new field must be optional. */
 import { createHash } from 'node:crypto';
 import { deserialize, serialize } from 'node:v8';
+import type { JobDetails } from '@polder/client';
 import type { MemberOptions, SessionToken } from '@polder/server';
 import type { SessionData } from 'express-session';
 
@@ -103,6 +104,18 @@ export interface ExpectedJobSteps extends StoreSetup {
   readonly receipts: Readonly<Record<string, string>>;
 }
 
+/** The jobs of `workflow-program.ts`. */
+export interface ExpectedWorkflows extends StoreSetup {
+  /** What `get` returned, without the opaque `handle`, by queue and id. */
+  readonly jobs: Readonly<
+    Record<'orders' | 'parts' | 'exports', Readonly<Record<string, Omit<JobDetails<string>, 'handle'> | null>>>
+  >;
+  /** The ids of the unfinished children, by their values. */
+  readonly childIds: Readonly<Record<string, string>>;
+  /** The key of each step that has started, by `JOB/STEP`. */
+  readonly idempotencyKeys: Readonly<Record<string, string>>;
+}
+
 /** Uses V8's format, because JSON cannot hold every state. */
 export const encodeState = (state: unknown): string => serialize(state).toString('base64');
 export const decodeState = (text: string): unknown => deserialize(Buffer.from(text, 'base64'));
@@ -110,6 +123,11 @@ export const decodeState = (text: string): unknown => deserialize(Buffer.from(te
 export interface ExpectedMachine {
   /** The result of `encodeState`. */
   readonly state: string;
+}
+
+export interface ExpectedSkip extends ExpectedMachine {
+  /** The skipped entries, which the log still holds. */
+  readonly skipEntries: number[];
 }
 
 export interface ExpectedSqlite {
@@ -132,4 +150,9 @@ export interface ExpectedMigrationFolder {
 export interface ExpectedMigrationList {
   /** The functions that `migrateFunctions` has applied. */
   readonly names: readonly string[];
+}
+
+/** The successor `squash` was recorded without running, in place of the migration `first`. */
+export interface ExpectedSquash {
+  readonly squash: { readonly name: string; readonly sql: string };
 }

@@ -26,7 +26,7 @@ class Coupons {
   }
 }
 
-/** Follows the upgrade step for PBFT: its snapshot has the text that `restore` receives from the latest release. */
+/** PBFT does not preserve dates, so this snapshot has their text. */
 class ConvertedCoupons extends Coupons {
   override snapshot() {
     return new Map([...this.ends].map(([key, end]) => [key, end.toJSON()]));
@@ -41,7 +41,7 @@ async function setUp(count: number, getOptions: (name: string) => object) {
   const members = (await loopbackMembers(count)).map(({ name, id, peerPort }) => ({ name, id, peerPort }));
   const directory = temporaryDirectory();
   const log: string[] = [];
-  const start = async (version: typeof current, name: string, options = {}) => {
+  const start = async (version: typeof current, name: string) => {
     const member = await version.startReplicated({
       name,
       members,
@@ -50,7 +50,6 @@ async function setUp(count: number, getOptions: (name: string) => object) {
       compareStatesMs: 50,
       logTo: { write: (line) => log.push(line) },
       ...getOptions(name),
-      ...options,
     });
     onTestFinished(() => member.close({ graceful: false }));
     return member;
@@ -89,7 +88,7 @@ describe.runIf(isInHistory(LATEST_RELEASE))('beside the latest release', () => {
     );
     const { released, start, log } = await setUp(4, (name) => ({
       consensus: 'pbft',
-      stateMachine: () => (names.indexOf(name) < 2 ? new ConvertedCoupons() : new Coupons()),
+      stateMachine: () => new ConvertedCoupons(),
       signing: { privateKey: pairs.get(name)?.privateKey.export({ type: 'pkcs8', format: 'pem' }), publicKeys },
     }));
     const members = await Promise.all(names.map((name, index) => start(index < 2 ? current : released, name)));
@@ -101,9 +100,7 @@ describe.runIf(isInHistory(LATEST_RELEASE))('beside the latest release', () => {
     expect(await readEnds(caughtUp)).toHaveLength(600);
     for (const member of [members[2], caughtUp]) {
       await member?.close();
-      expect(
-        await readEnds(await start(current, `${member?.name}`, { stateMachine: () => new ConvertedCoupons() })),
-      ).toHaveLength(600);
+      expect(await readEnds(await start(current, `${member?.name}`))).toHaveLength(600);
     }
     expect(log.join()).not.toContain('diverged');
   });

@@ -17,6 +17,7 @@ import {
   migrateFunctions,
   readRows,
   startMachine,
+  startSingleLedger,
   startSqlite,
 } from './embedded-clusters.ts';
 import {
@@ -28,7 +29,9 @@ import {
   type ExpectedQueues,
   type ExpectedRegisters,
   type ExpectedSessions,
+  type ExpectedSkip,
   type ExpectedSqlite,
+  type ExpectedSquash,
   type ExpectedStore,
   type ExpectedStoreToken,
   type ExpectedToken,
@@ -37,6 +40,7 @@ import {
 } from './expected.ts';
 import { PATIENT } from './members.ts';
 import { connectToEtcdApi, mapToRecord, readStore, startStore } from './store-cluster.ts';
+import { writeJobPatience, writeWorkflows } from './workflow-writers.ts';
 
 const ONE = ['m1'];
 const THREE = ['m1', 'm2', 'm3'];
@@ -313,6 +317,19 @@ async function writeMachine(directory: string, machine: MachineName, isKilled = 
   return { state };
 }
 
+/** The ledger's `apply` throws for the command null, which stops the member until that entry is skipped. */
+async function writeSkippedEntry(directory: string): Promise<ExpectedSkip> {
+  const stopping = await startSingleLedger(directory);
+  const { stopped } = stopping;
+  await stopping.propose({ who: 'ann', pay: 1 }, PATIENT);
+  const skipEntries = [stopping.status().appliedIndex + 1];
+  await Promise.allSettled([stopping.propose(null as never, PATIENT), stopped]);
+  await using member = await startSingleLedger(directory, skipEntries);
+  await member.propose({ who: 'ann', pay: 2 }, PATIENT);
+  assert(existsSync(join(directory, 'a/skipped-entries')), 'No entry was skipped.');
+  return { skipEntries, state: await member.read(encodeState, PATIENT) };
+}
+
 async function writeSqlite(directory: string, isKilled = false): Promise<ExpectedSqlite> {
   const members = await startSqlite(directory);
   const [db] = members;
@@ -357,6 +374,19 @@ async function writeMigrationList(directory: string): Promise<ExpectedMigrationL
   return { names };
 }
 
+/** The successor is also recorded as `adopted:NAME`. */
+async function writeSquash(directory: string): Promise<ExpectedSquash> {
+  const first = { name: 'first', sql: 'create table first (id integer)' };
+  const squash = { name: 'squash', sql: `${first.sql}; create table second (id integer)` };
+  {
+    await using members = await startSqlite(directory);
+    await members[0].migrate([first], PATIENT);
+  }
+  await using members = await startSqlite(directory);
+  await members[0].migrate([squash], { ...PATIENT, replaced: { first: squash.name } });
+  return { squash };
+}
+
 export const PART_WRITERS: Readonly<Record<string, (directory: string) => Promise<object>>> = {
   raft: writeRaft,
   paxos: (directory) => writeStore(directory, { options: { cluster: 'paxos', consensus: 'paxos' }, names: THREE }),
@@ -370,9 +400,12 @@ export const PART_WRITERS: Readonly<Record<string, (directory: string) => Promis
   sessions: writeSessions,
   queues: writeQueues,
   'job-steps': writeJobSteps,
+  workflows: writeWorkflows,
+  'job-patience': writeJobPatience,
   'half-converted-queue': writeHalfConvertedQueue,
   ledger: (directory) => writeMachine(directory, 'ledger'),
   'ledger-token': writeLedgerToken,
+  'ledger-skipped': writeSkippedEntry,
   journal: (directory) => writeMachine(directory, 'journal'),
   'journal-killed': (directory) => writeMachine(directory, 'journal', true),
   inventory: (directory) => writeMachine(directory, 'inventory'),
@@ -380,4 +413,5 @@ export const PART_WRITERS: Readonly<Record<string, (directory: string) => Promis
   'sqlite-killed': (directory) => writeSqlite(directory, true),
   'sqlite-folder': writeMigrationFolder,
   'sqlite-list': writeMigrationList,
+  'sqlite-squash': writeSquash,
 };

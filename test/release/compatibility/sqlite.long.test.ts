@@ -4,7 +4,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { casesOf, readExpected, unpackPart } from '@polder/test-support/release-archives';
 import { expect, test } from 'vitest';
 import { migrateFiles, migrateFunctions, NAMES, readRows, SQLITE_CLUSTER, startSqlite } from './embedded-clusters.ts';
-import type { ExpectedMigrationFolder, ExpectedMigrationList, ExpectedSqlite } from './expected.ts';
+import type { ExpectedMigrationFolder, ExpectedMigrationList, ExpectedSqlite, ExpectedSquash } from './expected.ts';
 import { PATIENT } from './members.ts';
 
 async function expectDatabase(directory: string, { migrations, rows, insert, nextId }: ExpectedSqlite): Promise<void> {
@@ -74,5 +74,20 @@ test.concurrent.each(casesOf('sqlite-list'))(
     const other = members[1] as ReplicatedSqlite;
     await other.migrate([squash], { ...PATIENT, replaced });
     expect(await readRows(other, 'select * from runs')).toEqual([...names, 'new'].map((name) => `["${name}"]`));
+  },
+);
+
+test.concurrent.each(casesOf('sqlite-squash'))(
+  'a successor that $commit recorded without running stays applied, but does not stand for a further part',
+  async ({ commit, part }) => {
+    const { squash } = readExpected<ExpectedSquash>(commit, part);
+    await using members = await startSqlite(unpackPart(commit, part));
+    const replaced = { first: squash.name, second: squash.name };
+    await expect(members[0].migrate([squash], { ...PATIENT, replaced })).rejects.toMatchObject({
+      code: 'MigrationRefused',
+    });
+    await members[0].migrate([squash], PATIENT);
+    const query = "select name from sqlite_schema where name in ('first', 'second')";
+    expect(await readRows(members[0], query)).toEqual(['["first"]']);
   },
 );

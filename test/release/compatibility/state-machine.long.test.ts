@@ -3,8 +3,15 @@ import { restoreReplicated } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { casesOf, readExpected, unpackPart } from '@polder/test-support/release-archives';
 import { expect, test } from 'vitest';
-import { createCommand, createJournal, type MachineName, NAMES, startMachine } from './embedded-clusters.ts';
-import { decodeState, type ExpectedMachine, encodeState } from './expected.ts';
+import {
+  createCommand,
+  createJournal,
+  type MachineName,
+  NAMES,
+  startMachine,
+  startSingleLedger,
+} from './embedded-clusters.ts';
+import { decodeState, type ExpectedMachine, type ExpectedSkip, encodeState } from './expected.ts';
 import { PATIENT } from './members.ts';
 
 const machineOf = (part: string) => part.replace(/[.-].*/, '') as MachineName;
@@ -39,5 +46,16 @@ test.concurrent.each(casesOf('ledger.backup', 'journal.backup', 'inventory.backu
     for (const name of NAMES)
       await restoreReplicated({ ...options, ...onDisk, name, dataDirectory: join(directory, name) });
     await expectState(machine, directory, readExpected(commit, part));
+  },
+);
+
+test.concurrent.each(casesOf('ledger-skipped'))(
+  'a member of $commit that has skipped an entry starts only with that `skipEntries`',
+  async ({ commit, part }) => {
+    const { skipEntries, state } = readExpected<ExpectedSkip>(commit, part);
+    const directory = unpackPart(commit, part);
+    await expect(startSingleLedger(directory)).rejects.toMatchObject({ code: 'InvalidOptions' });
+    await using member = await startSingleLedger(directory, skipEntries);
+    expect(await member.read((entries) => entries, PATIENT)).toEqual(decodeState(state));
   },
 );

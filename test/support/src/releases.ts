@@ -27,6 +27,7 @@ export const RELEASES = [
   { version: '0.7.0', commit: '4b0ff7fd' },
   { version: '0.8.0', commit: 'd0ed88189' },
   { version: '0.9.0', commit: '835393e44' },
+  { version: '0.10.0', commit: '0e9408fb5' },
 ] as const;
 
 export type Release = (typeof RELEASES)[number];

@@ -131,14 +131,15 @@ test.runIf(isInHistory(LATEST_RELEASE))(
   },
 );
 
-test.runIf(isInHistory(LATEST_RELEASE))(
-  "the latest release's worker leaves workflows alone, and its `retry` keeps their waits and results",
-  async () => {
+test.runIf(isInHistory(LATEST_RELEASE)).each(['the latest release', "today's code"])(
+  'a workflow that %s has begun keeps its steps, waits and result when the other version retries and ends it',
+  async (beginner) => {
     const released = await loadRelease();
     const clock = new VirtualClock();
     onTestFinished(() => clock.stop());
     const server = new VirtualServer(clock);
-    const [oldQueue, queue] = [released, current].map((version) =>
+    const versions = beginner === 'the latest release' ? [released, current] : [current, released];
+    const [first, second] = versions.map((version) =>
       version.withRecipes(version.embeddedStore(server.connect(), { clock }), clock).queue('q'),
     ) as [Queue<unknown>, Queue<unknown>];
     const work = async (worked: Queue<unknown>, handler: (job: Job<unknown>) => unknown) => {
@@ -148,18 +149,24 @@ test.runIf(isInHistory(LATEST_RELEASE))(
       stop.abort();
       await worker;
     };
-    const oldRuns: string[] = [];
-    const runOldWorker = () => work(oldQueue, ({ id }) => void oldRuns.push(id));
-    await queue.add(0, { id: 'kept', keepResult: '1h' });
-    await oldQueue.add(0, { id: 'sleeps', after: '15s' });
-    await queue.add(0, { id: 'plain' });
-    await runOldWorker();
-    await work(queue, (job) => (job.id === 'kept' ? Promise.reject(new Error('once')) : job.sleep('nap', '10s')));
-    await queue.send('kept', 'answer', 'yes');
-    await oldQueue.retry('kept');
-    await runOldWorker();
-    await work(queue, (job) => (job.id === 'kept' ? job.receive('answer') : job.sleep('nap', '1h')));
-    expect([oldRuns, await queue.result('kept')]).toEqual([['plain'], 'yes']);
-    expect(await queue.status()).toEqual({ waiting: 0, running: 0, isPaused: false });
+    await first.add(0, { id: 'kept', keepResult: '1h' });
+    await second.add(0, { id: 'sleeps' });
+    await work(first, async (job) => {
+      if (job.id === 'sleeps') return job.sleep('nap', '15s');
+      await job.step('charge', () => 'first');
+      throw new Error('once');
+    });
+    expect(await second.get('sleeps')).toMatchObject({ state: 'delayed', waits: [{ name: 'nap', type: 'sleep' }] });
+    expect([await first.send('kept', 'answer', 'yes'), await second.retry('kept')]).toEqual([true, true]);
+    await work(second, async (job) =>
+      job.id === 'sleeps'
+        ? job.sleep('nap', '1h')
+        : [await job.step('charge', () => 'second'), await job.receive('answer')],
+    );
+    for (const queue of [first, second]) {
+      expect(await queue.result('kept')).toEqual(['first', 'yes']);
+      expect(await queue.status()).toEqual({ waiting: 0, running: 0, isPaused: false });
+      expect(await queue.failed()).toEqual([]);
+    }
   },
 );
