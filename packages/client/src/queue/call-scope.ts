@@ -3,6 +3,17 @@ import type { BasicStore, RequestOptions } from '../store/types.ts';
 import type { QueueKeys } from './layout/keys.ts';
 import type { SortKeyGenerator } from './layout/sort-keys.ts';
 
+export interface QueueScope {
+  readonly context: RecipeContext;
+  readonly keys: QueueKeys;
+  readonly sortKeys: SortKeyGenerator;
+}
+
+/** A queue as a task sees it, which repeats its requests until `signal` aborts. */
+export interface TaskScope extends QueueScope {
+  readonly signal: AbortSignal;
+}
+
 /** A queue as one call sees it: each request of the store has the call's signal and timeout. */
 export interface CallScope {
   readonly context: Pick<RecipeContext, 'store' | 'clock'>;

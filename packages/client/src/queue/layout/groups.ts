@@ -5,8 +5,7 @@
  * Invariant: if a group has both a backlog and a free slot, then either a wake-up exists or an admitted job is still
  * unfinished. In both cases, some worker will run the admission (Q8 in SPEC.md).
  */
-import { key, type Operation, put } from '../../store/operations.ts';
-import { hasSlotList, releaseNamedSlot } from '../old-formats/old-keys.ts';
+import { type Comparison, type Condition, key, type Operation, put } from '../../store/operations.ts';
 import { type JobEntry, putEntry } from './entries.ts';
 import type { QueueKeys } from './keys.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
@@ -33,6 +32,12 @@ export function putSlotsInUse(keys: QueueKeys, group: string, count: number): Op
 export function parseSlotsInUse(text: string | undefined): number | null {
   if (text === undefined) return 0;
   return text.startsWith(SLOTS_PREFIX) ? Number.parseInt(text.slice(SLOTS_PREFIX.length), 10) : null;
+}
+
+/** Holds if the group's slots are stored as a list of names. A name starts with a digit, and a count with a letter. */
+export function hasSlotList(keys: QueueKeys, group: string): Condition {
+  const comparison: Comparison = { ...(key(`${keys.slots}${group}`).is(':') as Comparison), result: 'less' };
+  return comparison;
 }
 
 export function putWakeUp(keys: QueueKeys, sortKey: string, wakeUp: WakeUp): Operation {
@@ -75,5 +80,5 @@ export function releaseSlot(
 ): Operation[] {
   if (group === undefined) return [];
   const wakeUp = putWakeUp(keys, sortKeys.create(0), { group, released: isAdmitted ? 1 : 0 });
-  return turn === undefined ? [wakeUp] : [wakeUp, releaseNamedSlot(keys, group, turn)];
+  return turn === undefined ? [wakeUp] : [wakeUp, put(`${keys.releasedSlots}${group}/${turn}`, '')];
 }

@@ -2,22 +2,14 @@
  * Runs the maintenance tasks that only one worker of a queue needs to perform, such as rescuing stalled jobs. There is
  * no election: each worker acts after a delay that grows with its rank (its position in the registry).
  */
-import { type RecipeContext } from '../../recipes/shared/context.ts';
 import type { Change, Span } from '../../store/types.ts';
 import { Backoff } from '../../support/backoff.ts';
 import { Alarm } from '../alarm.ts';
-import type { QueueKeys } from '../layout/keys.ts';
-import type { SortKeyGenerator } from '../layout/sort-keys.ts';
-import type { Registration } from '../worker/registry.ts';
+import type { TaskScope } from '../call-scope.ts';
 
-/** The state that a worker's components share for the lifetime of one registration. */
-export interface WorkerScope {
-  readonly context: RecipeContext;
-  readonly keys: QueueKeys;
-  readonly sortKeys: SortKeyGenerator;
-  readonly registration: Registration;
-  /** Aborted when the worker stops claiming jobs under this registration. */
-  readonly signal: AbortSignal;
+/** `signal` is aborted when the worker stops claiming jobs under this registration. */
+export interface MaintenanceScope extends TaskScope {
+  readonly registration: { readonly standbyDelayMs: number };
 }
 
 /**
@@ -26,7 +18,7 @@ export interface WorkerScope {
  * remain. A step that throws is retried with backoff.
  */
 export function startMaintenanceTask(
-  { context, registration, signal }: WorkerScope,
+  { context, registration, signal }: MaintenanceScope,
   step: () => Promise<number | 'again'>,
 ): Alarm {
   const { clock } = context;
@@ -57,7 +49,7 @@ export function startMaintenanceTask(
  * have been missed, `onPut` receives null, and the caller must reread the range.
  */
 export async function watchPuts(
-  { context, keys, signal }: WorkerScope,
+  { context, keys, signal }: MaintenanceScope,
   span: Span,
   revision: number | null,
   onPut: (change: Change | null) => void,

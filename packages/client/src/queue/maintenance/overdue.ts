@@ -8,7 +8,7 @@ import type { Entry } from '../../store/types.ts';
 import { type JobEntry, parseEntry } from '../layout/entries.ts';
 import { toPriorityIndex } from '../layout/keys.ts';
 import { formatTime } from '../layout/sort-keys.ts';
-import type { WorkerScope } from './maintenance-task.ts';
+import type { MaintenanceScope } from './maintenance-task.ts';
 
 const PAGE_SIZE = 2_000;
 const MAX_PAGES = 25;
@@ -28,7 +28,7 @@ export function groupToJoin({ group, isAdmitted, turn }: JobEntry): string | und
  * Returns the oldest overdue jobs of each group and each priority, sorted by descending priority. Each group stays in
  * order (Q5).
  */
-export async function findJobsToExpedite({ context, keys, signal }: WorkerScope, nowMs: number): Promise<Entry[]> {
+export async function findJobsToExpedite({ context, keys, signal }: MaintenanceScope, nowMs: number): Promise<Entry[]> {
   const buckets = new Map<string, { readonly rank: number; readonly max: number; readonly entries: Entry[] }>();
   const to = `${keys.delayed}${formatTime(Math.floor(nowMs) + 1)}`;
   let from = keys.delayed;

@@ -11,13 +11,13 @@ import { BatchScale } from '../batch-scale.ts';
 import { markerKey, parseOpenClaims, parseWorkerName, requeue } from '../layout/claims.ts';
 import type { QueueKeys } from '../layout/keys.ts';
 import { chunk, packOperations, readAtomically } from '../layout/transactions.ts';
-import { startMaintenanceTask, type WorkerScope } from './maintenance-task.ts';
+import { type MaintenanceScope, startMaintenanceTask } from './maintenance-task.ts';
 
 const MAX_CONCURRENT_RESCUES = 16;
 const MAX_JOBS_PER_RESCUE = 100;
 
 /** Starts the rescuer. Whenever a worker leaves the registry, call `ring()` on the result to wake the rescuer. */
-export function startRescuer(scope: WorkerScope): Alarm {
+export function startRescuer(scope: MaintenanceScope): Alarm {
   const { context, keys, signal } = scope;
   const scale = new BatchScale();
   return startMaintenanceTask(scope, async () => {
@@ -36,7 +36,7 @@ function toRegistrationKey({ workers, claims }: QueueKeys, listKey: string): str
   return `${workers}${parseWorkerName(claims, listKey)}`;
 }
 
-async function rescue(scope: WorkerScope, prefix: string, scale: BatchScale): Promise<void> {
+async function rescue(scope: MaintenanceScope, prefix: string, scale: BatchScale): Promise<void> {
   const { context, keys, signal } = scope;
   const listRange = await retryUntilAnswered(context, signal, () => context.store.range({ prefix }, { signal }));
   const [claimList] = listRange.entries;
@@ -52,7 +52,7 @@ async function rescue(scope: WorkerScope, prefix: string, scale: BatchScale): Pr
 }
 
 function requeueClaims(
-  { keys, sortKeys }: WorkerScope,
+  { keys, sortKeys }: MaintenanceScope,
   prefix: string,
   listEntries: readonly Entry[],
   maxJobs: number,

@@ -20,7 +20,7 @@
  *
  * Releases up to 0.8.0 convert a job only when a worker is about to claim it, and keep its `turn`.
  */
-import { type Comparison, type Condition, key, type Operation, put } from '../../store/operations.ts';
+import type { Condition } from '../../store/operations.ts';
 import type { Span } from '../../store/types.ts';
 import type { QueueKeys } from '../layout/keys.ts';
 import { isEmpty } from '../layout/transactions.ts';
@@ -34,12 +34,12 @@ export class OldKeys {
   readonly workers: string;
   readonly claims: string;
 
-  constructor({ name }: QueueKeys) {
+  constructor({ name, releasedSlots }: QueueKeys) {
     const root = `queues/${encodeURIComponent(name)}/`;
     this.firstLayout = `queues/${name}/jobs/`;
     this.lanes = ['high', 'next', 'due', 'low'].map((lane) => `${root}${lane}/`);
     this.backlog = `${root}lines/`;
-    this.calls = `${root}calls/`;
+    this.calls = releasedSlots;
     this.workers = `${root}workers/`;
     this.claims = `${root}taken/`;
   }
@@ -65,19 +65,9 @@ export class OldKeys {
   }
 }
 
-/** Holds if the group's slots are stored as a list of names. A name starts with a digit, and a count with a letter. */
-export function hasSlotList(keys: QueueKeys, group: string): Condition {
-  const comparison: Comparison = { ...(key(`${keys.slots}${group}`).is(':') as Comparison), result: 'less' };
-  return comparison;
-}
-
 /** Whether the keys under `FOLDER/SEGMENT/` may be the dead letters or ids of a stored queue named `NAME/FOLDER`. */
 export function mayBeNestedQueue(segment: string): boolean {
   return segment === 'failed' || segment === 'ids';
-}
-
-export function releaseNamedSlot(keys: QueueKeys, group: string, name: string): Operation {
-  return put(`${new OldKeys(keys).calls}${group}/${name}`, '');
 }
 
 /** Releases up to 0.3.0 write the process id of a sort key in lower case. Their job ids expire only with their leases. */

@@ -10,11 +10,11 @@ import type { Entry } from '../../store/types.ts';
 import type { CallScope } from '../call-scope.ts';
 import { parseOpenClaims } from '../layout/claims.ts';
 import { encodeName, type JobEntry, parseEntry, putEntry } from '../layout/entries.ts';
-import { putSlotsInUse, putWakeUp } from '../layout/groups.ts';
+import { hasSlotList, putSlotsInUse, putWakeUp } from '../layout/groups.ts';
 import { extractSortKey } from '../layout/sort-keys.ts';
 import { chunk, compare, isEmpty, isUnchanged, packOperations, when } from '../layout/transactions.ts';
 import { migrateOldJobs } from './old-jobs.ts';
-import { hasSlotList, mayBeNestedQueue, OldKeys } from './old-keys.ts';
+import { mayBeNestedQueue, OldKeys } from './old-keys.ts';
 import { readInPages } from './pages.ts';
 
 /** A transaction may contain 128 reads, and each group needs two. */

@@ -1,17 +1,13 @@
 /** A worker migrates its queue when it starts. */
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
-import { type CallScope, createCallScope } from '../call-scope.ts';
+import { type CallScope, createCallScope, type QueueScope } from '../call-scope.ts';
 import { isEmpty } from '../layout/transactions.ts';
-import type { WorkerScope } from '../maintenance/maintenance-task.ts';
 import { migrateOldJobs } from './old-jobs.ts';
 import { mayBeNestedQueue, OldKeys } from './old-keys.ts';
 import { readInPages } from './pages.ts';
 import { convertSlotLists } from './slot-lists.ts';
 
-export function migrateQueue(
-  queue: Pick<WorkerScope, 'context' | 'keys' | 'sortKeys'>,
-  signal: AbortSignal,
-): Promise<void> {
+export function migrateQueue(queue: QueueScope, signal: AbortSignal): Promise<void> {
   return retryUntilAnswered(queue.context, signal, () => migrateLeftovers(createCallScope(queue, { signal })));
 }
 

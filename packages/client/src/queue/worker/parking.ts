@@ -6,9 +6,9 @@
  */
 import { LinkedController } from '../../support/linked-controller.ts';
 import type { Alarm } from '../alarm.ts';
-import type { WorkerScope } from '../maintenance/maintenance-task.ts';
 import { pollScheduler, startScheduler } from '../maintenance/scheduler.ts';
 import type { Candidate, ReadyIndex } from './ready-index.ts';
+import type { WorkerScope } from './registry.ts';
 import type { Demand } from './selection.ts';
 
 const MIN_ACTIVE_WORKERS = 4;

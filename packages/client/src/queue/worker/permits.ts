@@ -6,7 +6,7 @@
 import { PermitReserver, type Reservation, SLICES_PER_WINDOW } from '../../recipes/permit-reserver.ts';
 import { revokeInBackground } from '../../recipes/shared/leases.ts';
 import { del, put } from '../../store/operations.ts';
-import type { WorkerScope } from '../maintenance/maintenance-task.ts';
+import type { WorkerScope } from './registry.ts';
 
 /** How long a permit stays usable after it was requested, at least. A claim takes several round trips. */
 const MIN_VALIDITY_MS = 5_000;

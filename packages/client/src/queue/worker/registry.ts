@@ -8,6 +8,7 @@ import { get, key, put } from '../../store/operations.ts';
 import type { Entry, Lease } from '../../store/types.ts';
 import { ClientError } from '../../support/error.ts';
 import type { QueueKeys } from '../layout/keys.ts';
+import type { MaintenanceScope } from '../maintenance/maintenance-task.ts';
 
 /**
  * The value of a worker's registration, which is empty if the worker is active. Only active workers
@@ -22,6 +23,11 @@ export type WorkerStatus = '' | 'parked' | 'stopping';
 const STANDBY_MS = 150;
 const STANDBY_PER_RANK_MS = 25;
 const MAX_STANDBY_MS = 500;
+
+/** The state that a worker's components share for the lifetime of one registration. */
+export interface WorkerScope extends MaintenanceScope {
+  readonly registration: Registration;
+}
 
 export interface RegistryListener {
   onChange(): void;

@@ -31,11 +31,10 @@ import {
 import { releaseSlot, type WakeUp } from '../layout/groups.ts';
 import { findAddOrder, type Payload, parsePayload } from '../layout/payloads.ts';
 import { chunk, compare, isUnchanged, packOperations, readAtomically, when } from '../layout/transactions.ts';
-import type { WorkerScope } from '../maintenance/maintenance-task.ts';
+import { Admission, type AdmittedJob, type GroupAdmission } from '../maintenance/admission.ts';
 import { reportDeadLetter } from '../waits/endings.ts';
-import { Admission, type AdmittedJob, type GroupAdmission } from './admission.ts';
 import type { Candidate } from './ready-index.ts';
-import type { Registration, WorkerStatus } from './registry.ts';
+import type { Registration, WorkerScope, WorkerStatus } from './registry.ts';
 
 /**
  * A claim of at most this many jobs also reads their small payloads, which saves a request. Every member executes such a

@@ -9,9 +9,7 @@ import type { Job, WorkOptions } from '../../store/types.ts';
 import { toTtlMs } from '../../support/duration.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { Semaphore } from '../../support/semaphore.ts';
-import type { QueueKeys } from '../layout/keys.ts';
-import type { SortKeyGenerator } from '../layout/sort-keys.ts';
-import type { WorkerScope } from '../maintenance/maintenance-task.ts';
+import type { QueueScope } from '../call-scope.ts';
 import { startRescuer } from '../maintenance/rescuer.ts';
 import { expireResults } from '../maintenance/scheduler.ts';
 import { migrateQueue } from '../old-formats/worker-task.ts';
@@ -20,7 +18,7 @@ import { Dispatcher } from './dispatcher.ts';
 import { EventLoopMonitor } from './event-loop-monitor.ts';
 import { JobPermits, type QueueRate } from './permits.ts';
 import { findNeighbors } from './quarantine.ts';
-import { Registration } from './registry.ts';
+import { Registration, type WorkerScope } from './registry.ts';
 import { Slots } from './slots.ts';
 
 /** For `queue.ts`, which loads the key layout on demand. */
@@ -33,12 +31,6 @@ export { QueueKeys } from '../layout/keys.ts';
  */
 const MAX_REGISTERING = 16;
 const semaphoresByStore = new WeakMap<RecipeContext['store'], Semaphore>();
-
-export interface QueueScope {
-  readonly context: RecipeContext;
-  readonly keys: QueueKeys;
-  readonly sortKeys: SortKeyGenerator;
-}
 
 export interface QueueBinding extends QueueScope {
   readonly rate: QueueRate | null;
