@@ -2,6 +2,7 @@
 import { describe } from 'vitest';
 import { fleetContract } from './fleet-contract.ts';
 import { followContract } from './follow-contract.ts';
+import { historyContract } from './history-contract.ts';
 import { jobContract } from './job-contract.ts';
 import { electionContract } from './lead-contract.ts';
 import { lockContract } from './lock-contract.ts';
@@ -26,6 +27,7 @@ export function recipeContract(name: string, start: StartFixture): void {
     describe.concurrent('a job', () => jobContract(start));
     describe.concurrent('the steps of a job', () => stepsContract(start));
     describe.concurrent('the waits of a job', () => waitsContract(start));
+    describe.concurrent('the history of a job', () => historyContract(start));
     describe.concurrent('managing jobs', () => managementContract(start));
     describe.concurrent('a transaction', () => transactContract(start));
   });

@@ -16,6 +16,8 @@ const MAX_FAILED_CHILDREN = 100;
 
 export interface QueueCounts extends Awaited<ReturnType<Queue<unknown>['status']>> {
   readonly failed: number;
+  /** The jobs whose last attempt has failed, and that wait for their retry or run it. */
+  readonly retrying: number;
   readonly workers: number;
   /** How long the oldest claimable job has been ready, or null if there is none. */
   readonly oldestReadyAgeMs: number | null;
@@ -35,6 +37,7 @@ export async function countJobs(
     ...waitingPrefixes,
     keys.backlog,
     keys.wakeups,
+    keys.errors,
     keys.failed,
     ...nestedPrefixes,
     ...waitPrefixes,
@@ -73,6 +76,7 @@ export async function countJobs(
     running: claimedJobs.size + (oldCounts?.running ?? 0),
     isPaused: registry.some(({ key }) => key === keys.paused),
     failed: nestedPrefixes.reduce((rest, prefix) => rest - resultFor(prefix).count, resultFor(keys.failed).count),
+    retrying: resultFor(keys.errors).count,
     workers: registry.filter(({ key }) => keys.isRegistration(key)).length,
     oldestReadyAgeMs: readySinceTimesMs.length === 0 ? null : Math.max(0, nowMs - Math.min(...readySinceTimesMs)),
     ...(sleep + receive + fanOut > 0 && { waits: { sleep, receive, fanOut } }),

@@ -80,6 +80,7 @@ test.each([
       void connect().work(({ value }) => (shouldFail ? failure.promise : completedValues.push(value)), {
         attempts: 1,
         concurrency,
+        onEnd: () => undefined,
       });
     }
     for (const value of ['v1', 'v2', 'v3']) await replace(value).then(() => clock.sleep(SECOND));
@@ -114,7 +115,11 @@ test.each([
 /** Dead-letters one job with the id `doc` for each value. */
 async function failJobs(...values: readonly string[]): Promise<void> {
   const stop = new AbortController();
-  const worker = queue.work(() => Promise.reject(new Error('no')), { attempts: 1, signal: stop.signal });
+  const worker = queue.work(() => Promise.reject(new Error('no')), {
+    attempts: 1,
+    signal: stop.signal,
+    onEnd: () => undefined,
+  });
   for (const value of values) await replace(value).then(() => clock.sleep(SECOND));
   stop.abort();
   await worker;

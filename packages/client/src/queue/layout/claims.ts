@@ -1,6 +1,6 @@
 /**
- * A claim list is an immutable record of the jobs that a worker tried to claim in one transaction. Later changes go in
- * subkeys, where POSITION is a job's index in the list:
+ * A claim list is a record of the jobs that a worker tried to claim in one transaction. Only a job's lane can change in it.
+ * Other changes go in subkeys, where POSITION is a job's index in the list:
  *
  * - `POSITION`: a marker that the worker does not hold the job. Either the claim lost a race, or the worker has since
  *   given up its claim.
@@ -11,7 +11,7 @@
  * A job whose payload has been deleted is finished. Such a job needs a marker only if it belongs to a group (jobs that
  * share a `key` and a concurrency limit; see groups.ts).
  */
-import { key, type Operation, put } from '../../store/operations.ts';
+import { del, key, type Operation, put } from '../../store/operations.ts';
 import type { Entry } from '../../store/types.ts';
 import {
   deleteJob,
@@ -25,7 +25,7 @@ import {
   toStoredFields,
 } from './entries.ts';
 import { releaseSlot } from './groups.ts';
-import type { QueueKeys } from './keys.ts';
+import { type QueueKeys, toGuardedLane } from './keys.ts';
 import { parseObject } from './payloads.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 import { when } from './transactions.ts';
@@ -104,6 +104,15 @@ export function formatClaimList(jobs: readonly ListedJob[], claimedMs: number): 
   return JSON.stringify(list);
 }
 
+/** Returns the text of a list from which a rescuer returns the jobs at `positions` to a guarded lane. */
+export function guardListedJobs(list: Entry, positions: readonly number[]): string {
+  const { ms, jobs } = list.json<StoredList>();
+  const guardedJobs = jobs.map((job, position) =>
+    positions.includes(position) ? [job[0], { ...job[1], priority: toGuardedLane(job[1].priority) }, job[2]] : job,
+  );
+  return JSON.stringify({ ms, jobs: guardedJobs });
+}
+
 /**
  * Returns the open claims. `stored` must contain complete claim lists, including their subkeys. With `sortKeys`, it
  * parses only the lists that name one of them.
@@ -146,6 +155,7 @@ export function requeue(
       ? [putEntry(keys.lane(entry.priority), entry)]
       : [putWaiting(keys, entry), putNewSortKey(keys, entry), ...putSuspensionMarks(keys, entry)];
   if (error !== undefined) operations.push(put(`${keys.errors}${claimedEntry.job}`, error));
+  else if (claimedEntry.hasError && !entry.hasError) operations.push(del(`${keys.errors}${claimedEntry.job}`));
   const isNotReplaced = key(replacedKey(claim.claimList.key, claim.position)).isAbsent();
   return when([jobExists(keys, claimedEntry), isNotReplaced], operations, [
     ...deleteJob(keys, claimedEntry),

@@ -1,5 +1,6 @@
 /** Builds the operations that store new jobs. */
 import type { Operation } from '../../store/operations.ts';
+import type { Transaction } from '../../store/types.ts';
 import { createJob, type JobEntry, type NewJob, putWaiting } from './entries.ts';
 import { joinGroup } from './groups.ts';
 import type { QueueKeys } from './keys.ts';
@@ -8,6 +9,9 @@ import { parseDueMs, type SortKeyGenerator } from './sort-keys.ts';
 export interface QueuedJob extends NewJob {
   readonly keys: QueueKeys;
 }
+
+/** The jobs that were added to each attempt of `transact`. Its commit stores them as they are then. */
+export const jobsByTransaction = new WeakMap<Transaction, QueuedJob[]>();
 
 /** Within each group, `jobs` must be ordered by sort key. */
 export function storeJobs(sortKeys: SortKeyGenerator, jobs: readonly QueuedJob[]): Operation[] {

@@ -6,7 +6,7 @@ import type { Entry, Transaction } from '../../store/types.ts';
 import { ClientError } from '../../support/error.ts';
 import { createCallScope } from '../call-scope.ts';
 import { OUTCOME_UNKNOWN_ADVICE, SMALL_PAYLOAD_BYTES } from '../layout/entries.ts';
-import { type QueuedJob, storeJobs } from '../layout/new-jobs.ts';
+import { jobsByTransaction, type QueuedJob, storeJobs } from '../layout/new-jobs.ts';
 import { parseDueMs, type SortKeyGenerator } from '../layout/sort-keys.ts';
 import { packOperations, when } from '../layout/transactions.ts';
 import { migrateOldJobs } from '../old-formats/old-jobs.ts';
@@ -44,8 +44,6 @@ export class Producer {
   readonly #idLease: SharedLease;
   /** The lease for marker keys, which tell a retry that its batch has already committed. */
   readonly #markerLease: SharedLease;
-  /** The jobs that were added to each attempt of `transact`. */
-  readonly #jobsByTransaction = new WeakMap<Transaction, QueuedJob[]>();
 
   constructor(context: RecipeContext, sortKeys: SortKeyGenerator) {
     this.#context = context;
@@ -60,8 +58,8 @@ export class Producer {
     { idKey, ...job }: AddRequest,
     signal: AbortSignal,
   ): Promise<boolean> {
-    const jobs = this.#jobsByTransaction.get(transaction) ?? [];
-    this.#jobsByTransaction.set(transaction, jobs);
+    const jobs = jobsByTransaction.get(transaction) ?? [];
+    jobsByTransaction.set(transaction, jobs);
     if (idKey !== null && (await this.#isIdTaken(transaction, idKey, job, signal))) return false;
     sweepIdsSometimes(this.#context, job.keys, idKey);
     const lease = idKey === null ? undefined : await this.#idLease.get(signal);

@@ -15,24 +15,27 @@ async function runJob(handler: (job: Job<unknown>) => unknown, options: WorkOpti
 }
 
 test.each([
-  ['no JSON', new Response('sent')],
-  ['too large', 'x'.repeat(70_000)],
-])('a step whose result is %s dead-letters its job at once, and its siblings are stored (Q14)', async (_, result) => {
-  let mails = 0;
-  const { queue } = await runJob((job) =>
-    Promise.all([
-      job.step('note', () => 1),
-      job.step('flaky', () => Promise.resolve().then(() => Promise.reject(new Error('busy')))),
-      job.step('mail', () => ++mails && result),
-    ]),
-  );
-  expect(mails).toBe(1);
-  expect(await queue.get('A')).toMatchObject({
-    state: 'failed',
-    error: expect.stringMatching(/"mail" has run.*`retry` runs it again/),
-    steps: [{ name: 'note', value: 1 }],
-  });
-});
+  ['no JSON', new Response('sent'), /"mail" has run.*`retry` runs it again/],
+  ['too large', 'x'.repeat(70_000), /^(?!.*retry).*"mail" has run.*64000 characters/],
+])(
+  'a step whose result is %s dead-letters its job at once, and its siblings are stored (Q14)',
+  async (_, result, error) => {
+    let mails = 0;
+    const { queue } = await runJob((job) =>
+      Promise.all([
+        job.step('note', () => 1),
+        job.step('flaky', () => Promise.resolve().then(() => Promise.reject(new Error('busy')))),
+        job.step('mail', () => ++mails && result),
+      ]),
+    );
+    expect(mails).toBe(1);
+    expect(await queue.get('A')).toMatchObject({
+      state: 'failed',
+      error: expect.stringMatching(error),
+      steps: [{ name: 'note', value: 1 }],
+    });
+  },
+);
 
 test('a race has the same winner in a replay, however deep its branches are (Q14)', async () => {
   const world = startVirtualStore();

@@ -75,7 +75,12 @@ export interface ClaimedJob extends Claim {
 export type Outcome = (
   | { readonly type: 'remove' }
   | { readonly type: 'requeue'; readonly nextEntry: JobEntry; readonly error?: string }
-  | { readonly type: 'deadLetter'; readonly id: string; readonly failure: Failure }
+  | {
+      readonly type: 'deadLetter';
+      readonly id: string;
+      readonly failure: Failure;
+      readonly forgottenSteps?: readonly string[] | undefined;
+    }
 ) & {
   /** Returns a smaller outcome, for members that reject this one as too large. */
   readonly shrink?: () => Outcome;
@@ -261,7 +266,7 @@ export class RoundWriter {
     const results = await readAtomically(context, signal, reads);
     const usedKeys = new Set<string>();
     const conditions: Condition[] = [];
-    const operations = deadLetters.flatMap(({ id, claim, failure, skipsParent }, index) => {
+    const operations = deadLetters.flatMap(({ id, claim, failure, forgottenSteps, skipsParent }, index) => {
       const stored = results[2 * index + 1]?.entries[0];
       if (stored === undefined) return [];
       const name = deadLetterKey(keys, id);
@@ -273,7 +278,10 @@ export class RoundWriter {
       const payload = parsePayload(job, stored);
       const addOrder = hasGeneratedId(job) ? undefined : findAddOrder(payload, parseOriginalSortKey(job));
       return [
-        put(isFirst ? name : `${name}#${sortKeys.nextSuffix()}`, formatDeadLetter({ ...payload, addOrder }, failure)),
+        put(
+          isFirst ? name : `${name}#${sortKeys.nextSuffix()}`,
+          formatDeadLetter({ ...payload, addOrder }, failure, forgottenSteps),
+        ),
         ...(skipsParent ? [] : reportDeadLetter(this.#scope, payload)),
       ];
     });

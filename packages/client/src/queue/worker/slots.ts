@@ -6,7 +6,7 @@ import type { Clock } from '../../support/clock.ts';
 import { assertInvariant } from '../invariant.ts';
 import type { JobEntry } from '../layout/entries.ts';
 import { toPriorityIndex } from '../layout/keys.ts';
-import type { AttemptRunner } from './attempts.ts';
+import type { AttemptRunner } from './attempt-runner.ts';
 import type { EventLoopMonitor } from './event-loop-monitor.ts';
 import { QUARANTINE_MS } from './quarantine.ts';
 import type { Ack, ClaimedJob, Outcome } from './rounds.ts';

@@ -13,7 +13,7 @@ import type { QueueScope } from '../call-scope.ts';
 import { startRescuer } from '../maintenance/rescuer.ts';
 import { expireResults } from '../maintenance/scheduler.ts';
 import { migrateQueue } from '../old-formats/worker-task.ts';
-import { AttemptRunner } from './attempts.ts';
+import { AttemptRunner } from './attempt-runner.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { EventLoopMonitor } from './event-loop-monitor.ts';
 import { JobPermits, type QueueRate } from './permits.ts';
