@@ -27,3 +27,26 @@ test.each(['core/src/driver/driver.ts', 'client/src/recipes/lock.ts', 'client/sr
     expect(forbidden.map(({ name }) => name)).toEqual(expect.arrayContaining(['Date', 'performance', 'setTimeout']));
   },
 );
+
+test('the linter lets each folder of the queue import only from the lower layers of its specification', () => {
+  const rows = [...readRepoFile('packages/client/src/queue/SPEC.md').matchAll(/^\| \d \| (.*?) \|/gm)].map(([, cell]) =>
+    cell.replaceAll('`', '').split(', '),
+  );
+  const folders = new Set(files.flatMap((file) => /^packages\/client\/src\/queue\/([^/]+)\//.exec(file)?.[1] ?? []));
+  expect(rows.flat().sort()).toEqual([...folders].sort());
+  for (const [index, row] of rows.entries()) {
+    for (const folder of row) {
+      const { rules } = overrides.findLast(
+        (override) =>
+          'no-restricted-imports' in override.rules &&
+          override.files.some((pattern) => posix.matchesGlob(`packages/client/src/queue/${folder}/x.ts`, pattern)),
+      );
+      const others = rows
+        .slice(0, index + 1)
+        .flat()
+        .filter((other) => other !== folder);
+      const forbidden = ['../queue.ts', ...others.map((other) => `../${other}/*`)];
+      expect(rules['no-restricted-imports'][1].patterns[0].group, folder).toEqual(expect.arrayContaining(forbidden));
+    }
+  }
+});
