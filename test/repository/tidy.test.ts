@@ -40,11 +40,12 @@ describe('the source tree', () => {
     expect(packageSources.filter((path) => readRepoFile(path).includes('@deprecated'))).toEqual([]);
   });
 
-  test('only the code for old formats and SQL migrations names an earlier release', () => {
+  test('only old formats, SQL migrations and the branches for a rolling upgrade name an earlier release', () => {
     const releaseNumber = /(?<![\w.])0\.[1-9]\d?\.\d+(?!\.?\d)/;
     // The oldest versions of the ORMs are no releases of Polder.
     const others = packageSources.filter((path) => !/\/(old-formats|migrations|orm)\/|\/release\.ts$/.test(path));
-    expect(others.filter((path) => releaseNumber.test(readRepoFile(path)))).toEqual([]);
+    const readUnmarked = (path: string) => readRepoFile(path).replace(/\/\/ Until \d+\.\d+: .*/g, '');
+    expect(others.filter((path) => releaseNumber.test(readUnmarked(path)))).toEqual([]);
   });
 
   test('no test uses .skip, .todo or .only', () => {

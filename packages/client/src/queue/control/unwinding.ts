@@ -69,7 +69,7 @@ function buildCancellation(
   const entry = parseEntry(storedEntry);
   if (hasStartedNoStep(entry, workflow, stored))
     return { conditions: [...conditions, ...removal.conditions], operations: [...removal.operations, ...idRelease] };
-  // The job keeps its place, but no worker of 0.10.0 may claim it any more (Q22).
+  // Until 0.12: workers of 0.10.0 would ignore the cancellation, so the job moves to a guarded lane (Q22).
   const priority = toGuardedLane(entry.priority);
   const oldFolder = storedEntry.key.slice(0, -entry.sortKey.length);
   const folder = oldFolder.startsWith(keys.readyIndex) ? keys.lane(priority) : oldFolder;

@@ -1,12 +1,13 @@
 /** A job's history, open waits and unread messages, and their stored form. `payloads.ts` stores them with the job. */
-import type { FinishedStep, OpenWait, UnreadMessage } from '../../store/types.ts';
+import type { FinishedStep, OpenWait } from '../../store/types.ts';
+import type { UnreadMessage } from '../../store/workflow-types.ts';
 import { GUARD, type LaneSuffix } from './keys.ts';
 
 /** The limit of a round's steps and waits. */
 export const MAX_CALLS = 200;
 /** The limit of a round's history as JSON, and of a job's result. Each commit rewrites the whole payload. */
 export const MAX_WORKFLOW_LENGTH = 64_000;
-/** An entry's `type` does not count toward that limit, so that every history of 0.10.0 still fits. */
+/** An entry's `type` does not count toward that limit, so that every history that was stored without types still fits. */
 const TYPE_FIELD_LENGTH = ',"type":"receive"'.length;
 
 export interface Workflow extends Notes {
@@ -47,7 +48,7 @@ export interface CallName {
 export type CallType = 'step' | 'continue' | OpenWait['type'];
 
 export interface HistoryEntry extends Omit<FinishedStep, 'error'>, CallName {
-  /** Missing if 0.10.0 has stored the entry, unless it must be a step. */
+  /** Missing in an old entry, unless that can only be a step. */
   readonly type?: CallType | undefined;
   readonly failure?: StoredFailure | undefined;
 }
@@ -69,7 +70,7 @@ export interface Wait extends Omit<OpenWait, 'children'>, CallName {
 export interface Children {
   readonly batch: string;
   readonly count: number;
-  /** The names of their queues. Missing if 0.10.0 has added the children. */
+  /** The names of their queues. Missing in old records. */
   readonly queues?: readonly string[] | undefined;
 }
 
@@ -84,7 +85,7 @@ export interface ParentLink {
 }
 
 /**
- * A process of 0.10.0 copies entries, waits and the items of the inbox whole, but drops any other field that it does not
+ * An older process (Q22) copies entries, waits and the items of the inbox whole, but drops any other field that it does not
  * know. What it must keep and not receive is therefore an item of the inbox with an empty name.
  */
 export interface StoredWorkflow extends Pick<Workflow, 'origin' | 'keepMs'> {
@@ -132,7 +133,7 @@ export function measureHistory({ history, waits }: Workflow): number {
   return JSON.stringify([history, waits]).length - TYPE_FIELD_LENGTH * history.length;
 }
 
-/** A workflow is guarded as soon as it has anything that a worker of 0.10.0 would misread (Q22). */
+/** A workflow is guarded as soon as it has anything that an older worker would misread (Q22). */
 export function findLaneSuffix({ history, waits, round, cancellation, storedLaneSuffix }: Workflow): LaneSuffix {
   const isGuarded =
     (round ?? cancellation) !== undefined ||
@@ -162,9 +163,9 @@ export function encodeWorkflow(workflow: Workflow): StoredWorkflow {
 
 export function decodeWorkflow(stored: StoredWorkflow, storedLaneSuffix: LaneSuffix): Workflow {
   const { origin, steps, isUnbegun, waits = [], inbox: items = [], keepMs, join: parent } = stored;
-  // 0.9.0 has stored steps without clearing the flag.
+  // Old records can have steps although the flag is set.
   const hasBegun = isUnbegun === undefined || steps.length > 0;
-  // 0.10.0 has given a suffix to each job of which it stored a wait, so any other entry without a type is a step.
+  // Whoever stored a wait's entry without a type also gave the lane a suffix. Any other such entry is a step.
   const history = storedLaneSuffix === '' ? steps.map((entry) => ({ ...entry, type: entry.type ?? 'step' })) : steps;
   const inbox = items.flatMap((item) => ('notes' in item ? [] : 'late' in item ? item.late : item));
   const notes = items.find((item) => 'notes' in item)?.notes;

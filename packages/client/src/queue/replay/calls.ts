@@ -30,6 +30,33 @@ export interface Call extends CallName {
 /** A failure from the history, which each replay throws at the same call (Q20). */
 export class StoredFailureError extends FinalError {}
 
+/** The failure of a call that nobody awaits yet must not end the process. */
+export function createCallResult(): Call['result'] {
+  const result = Promise.withResolvers<unknown>();
+  markHandled(result.promise);
+  return { ...result, promise: shieldChains(result.promise) };
+}
+
+/**
+ * A cancellation also reaches a promise such as `job.sleep(…).then(() => 'late')`, which the handler may await only later, or
+ * never. So a promise that `then` derives counts as handled once a stored failure is on its way to it.
+ */
+function shieldChains<Value>(promise: Promise<Value>): Promise<Value> {
+  const then: typeof promise.then = (onFulfilled, onRejected) => {
+    const derived = Promise.prototype.then.call(promise, onFulfilled, (error: unknown) => {
+      if (error instanceof StoredFailureError) markHandled(derived);
+      if (typeof onRejected === 'function') return onRejected(error);
+      throw error;
+    });
+    return shieldChains(derived) as never;
+  };
+  return Object.defineProperty(promise, 'then', { value: then, writable: true, configurable: true });
+}
+
+function markHandled(promise: Promise<unknown>): void {
+  void Promise.prototype.then.call(promise, undefined, () => undefined);
+}
+
 export class Calls {
   /** A name has at most one open call. */
   readonly #open = new Map<string, Call>();

@@ -177,3 +177,20 @@ test('a listed job is cancelled alone, although another has its id', async () =>
   await work(handler);
   expect([await queue.waiting(), await queue.cancel(old, UNWIND)]).toMatchObject([[{ value: 'new' }], false]);
 });
+
+test('a cancellation causes no unhandled rejection in a deadline that the handler does not await yet (Q21)', async () => {
+  const { queue, work, listKeys } = startQueues();
+  await queue.add(0, { id: 'A' });
+  const handler: Handler = async (job) => {
+    const deadline = job
+      .sleep('deadline', '7d')
+      .then(() => 'late')
+      .finally(() => undefined);
+    await job.receive('order');
+    return Promise.race([job.receive('payment'), deadline]);
+  };
+  await work(handler);
+  await queue.cancel('A', UNWIND);
+  await work(handler);
+  expect(await listKeys()).toEqual([]);
+});

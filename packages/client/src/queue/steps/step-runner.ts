@@ -2,7 +2,8 @@
 import { toJson } from '../../recipes/shared/arguments.ts';
 import { errorText } from '../../recipes/shared/error-text.ts';
 import { findObserver } from '../../store/simulator.ts';
-import type { StepContext, StepOptions, Transaction } from '../../store/types.ts';
+import type { StepContext, Transaction } from '../../store/types.ts';
+import type { StepOptions } from '../../store/workflow-types.ts';
 import { ClientError } from '../../support/error.ts';
 import { inStepSpan } from '../../telemetry/jobs.ts';
 import type { QueueScope } from '../call-scope.ts';

@@ -1,5 +1,5 @@
 /**
- * A rescuer returns a job to the lane that its claim list names. So before an attempt stores what a worker of 0.10.0 would
+ * A rescuer returns a job to the lane that its claim list names. So before an attempt stores what an older worker would
  * misread, that list must name a guarded lane (Q22 in SPEC.md). It costs one commit in a job's life.
  */
 import { type RecipeContext, retryUntilAnswered } from '../../recipes/shared/context.ts';
