@@ -50,6 +50,11 @@ export const CLUSTER_COMMAND_GROUPS: readonly CommandGroup[] = [
   },
   {
     heading: USE_HEADING,
+    commands: ['job'],
+    load: async () => (await import('./queues/job-program.ts')).addJobCommands,
+  },
+  {
+    heading: USE_HEADING,
     commands: ['lease'],
     load: async () => (await import('./lease/program.ts')).addLeaseCommands,
   },
