@@ -81,6 +81,18 @@ test('finds a job by its id, and follows it through retry and cancellation', asy
   );
 });
 
+test('retries and discards exactly the chosen job, although ids are long and start alike', async (context) => {
+  const ids = ['a', 'b', 'c'].map((end) => `${'語'.repeat(1_000)}${end}`);
+  const store = await addFailedJobs(context, ids);
+  const send = await serve(queuePage(store, allowAll));
+  await pressButton(send, await send(`?queue=mail&job=${encodeURIComponent(ids[1] ?? '')}`), 'Retry');
+  await pressButton(send, await send('?queue=mail&list=failed'), 'Discard this job');
+  expect(await store.queue('mail').waiting()).toMatchObject([{ id: ids[1] }]);
+  const failed = await store.queue('mail').failed();
+  expect(failed).toMatchObject([{ id: ids[2] }]);
+  expect(await store.queue('mail').cancel(failed[0] ?? '', { unwind: true })).toBe(true);
+});
+
 test('shows how long a job has been running, both in the list and on the job’s own page', async (context) => {
   const store = await openStoreWithClockBehind(context, 3.5 * HOUR_MS);
   await store.queue('mail').add(1, { id: 'slow' });

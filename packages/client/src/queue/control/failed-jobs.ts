@@ -15,8 +15,13 @@ import { migrateOldJobs } from '../old-formats/old-jobs.ts';
 import { reportRemoval, reportRetry } from '../waits/endings.ts';
 import type { Page } from './lookup.ts';
 
+// An import would fail in bundlers for browsers, which resolve this module although they leave it out.
+const { hash } = process.getBuiltinModule('node:crypto');
+
 /** Maximum jobs that one transaction reads or changes. */
 const BATCH_JOBS = 32;
+/** A handle must fit a URL, so it holds only the start of a longer key, and a digest of the whole key. */
+const MAX_HANDLE_PATH_LENGTH = 512;
 
 export interface ListedFailedJob extends FailedJob {
   readonly id: string;
@@ -69,7 +74,7 @@ export class FailedJobs {
 
   /** Resolves with false if no such job has failed. */
   async applyAction(action: Action, target: string | Handle): Promise<boolean> {
-    const deadLetters = typeof target === 'string' ? await this.#readById(target) : await this.#readByHandle(target);
+    const deadLetters = typeof target === 'string' ? await this.#readById(target) : await this.readByHandle(target);
     let changedCount = 0;
     for (const stored of deadLetters) changedCount += await this.#commit(action, [stored], undefined);
     return changedCount > 0;
@@ -121,9 +126,15 @@ export class FailedJobs {
       .sort((a, b) => a.createRevision - b.createRevision);
   }
 
-  async #readByHandle({ type, revision, path }: Handle): Promise<Entry[]> {
-    const { entry } = await this.#scope.context.store.get(`${this.#scope.keys.failed}${path}`);
-    return type === 'failed' && entry?.createRevision === revision && this.#belongsToQueue(entry) ? [entry] : [];
+  async readByHandle(handle: Handle): Promise<Entry[]> {
+    const { context, keys } = this.#scope;
+    const start = `${keys.failed}${handle.path.slice(0, MAX_HANDLE_PATH_LENGTH)}`;
+    const span = handle.path.length > MAX_HANDLE_PATH_LENGTH ? { prefix: start } : start;
+    const { read } = await context.store.txn([], [getWithLimits(span, { keysOnly: true })]);
+    const matches = read
+      .flatMap(({ entries }) => entries)
+      .filter((stored) => this.#belongsToQueue(stored) && this.#toHandle(stored) === formatHandle(handle));
+    return matches.length === 0 ? [] : this.#readAgain(matches, undefined);
   }
 
   /** Returns the dead letters that still exist, with any messages that they have received meanwhile. */
@@ -200,8 +211,13 @@ export class FailedJobs {
 
   #parse(stored: Entry): ListedFailedJob {
     const id = decodeURIComponent(this.#parseEncodedId(stored));
-    const path = stored.key.slice(this.#scope.keys.failed.length);
-    const handle = formatHandle({ type: 'failed', revision: stored.createRevision, path });
-    return { ...parseDeadLetter(stored), id, handle };
+    return { ...parseDeadLetter(stored), id, handle: this.#toHandle(stored) };
+  }
+
+  #toHandle({ key, createRevision }: Entry): string {
+    const path = key.slice(this.#scope.keys.failed.length);
+    const digest = path.length > MAX_HANDLE_PATH_LENGTH ? hash('sha256', path, 'base64url') : '';
+    const shortPath = `${path.slice(0, MAX_HANDLE_PATH_LENGTH)}${digest}`;
+    return formatHandle({ type: 'failed', revision: createRevision, path: shortPath });
   }
 }
