@@ -193,6 +193,16 @@ describe.skipIf(executablePath === null)('the queue page in a browser', () => {
     expect(await page.getByLabel('Job id').inputValue()).toBe(id.replaceAll('\r', ''));
   });
 
+  test.each(['a\rb', 'a\r\nb', 'a\0b'])('Find stays in the queue %j', async (name) => {
+    await store.queue(name).add('found', { id: 'x' });
+    await page.goto(`${url}?${new URLSearchParams({ queue: name, list: 'running' })}`);
+    await page.getByLabel('Job id').fill('x');
+    await page.keyboard.press('Enter');
+    await page.waitForURL(/job=x/);
+    expect(new URL(page.url()).searchParams.get('queue')).toBe(name);
+    expect(await page.getByRole('listitem').count()).toBe(1);
+  });
+
   test('works in Fastify: finding a job, and retrying, expiring and discarding failed jobs', async () => {
     const handler = queuePage(store, { allow: () => true });
     const app = fastify({ forceCloseConnections: true });

@@ -186,11 +186,13 @@ view.addEventListener('keydown', (event) => {
   event.preventDefault();
   event.target.form.requestSubmit();
 });
-// A plain submission would rewrite the line breaks in a queue's name.
+// The queue's name comes from the URL, because the HTML parser and a plain submission both rewrite line breaks.
 view.addEventListener('submit', (event) => {
   if (!event.target.matches('.find')) return;
   event.preventDefault();
-  location.assign('?' + new URLSearchParams(new FormData(event.target)));
+  const query = new URLSearchParams(new FormData(event.target));
+  query.set('queue', here.searchParams.get('queue'));
+  location.assign('?' + query);
 });
 `;
 
