@@ -19,6 +19,8 @@ export interface QueueCounts extends Awaited<ReturnType<Queue<unknown>['status']
   /** The jobs whose last attempt has failed, and that wait for their retry or run it. */
   readonly retrying: number;
   readonly workers: number;
+  /** The messages, ends of children and cancellations that no worker's scheduler has looked at yet. */
+  readonly pendingChecks: number;
   /** How long the oldest claimable job has been ready, or null if there is none. */
   readonly oldestReadyAgeMs: number | null;
 }
@@ -37,6 +39,8 @@ export async function countJobs(
     ...waitingPrefixes,
     keys.backlog,
     keys.wakeups,
+    keys.checks,
+    keys.alerts,
     keys.errors,
     keys.failed,
     ...nestedPrefixes,
@@ -78,6 +82,7 @@ export async function countJobs(
     failed: nestedPrefixes.reduce((rest, prefix) => rest - resultFor(prefix).count, resultFor(keys.failed).count),
     retrying: resultFor(keys.errors).count,
     workers: registry.filter(({ key }) => keys.isRegistration(key)).length,
+    pendingChecks: resultFor(keys.checks).count + resultFor(keys.alerts).count,
     oldestReadyAgeMs: readySinceTimesMs.length === 0 ? null : Math.max(0, nowMs - Math.min(...readySinceTimesMs)),
     ...(sleep + receive + fanOut > 0 && { waits: { sleep, receive, fanOut } }),
     ...(failedChildren.length > 0 && { failedChildren: parseFailedChildren(failedChildren) }),
