@@ -18,6 +18,7 @@ const GAUGES: readonly (readonly [name: string, help: string, of: (queue: Counte
     ({ waiting }) => waiting,
   ],
   ['running_jobs', 'Jobs that workers have claimed.', ({ running }) => running],
+  ['retrying_jobs', 'Waiting or running jobs whose last attempt has failed.', ({ retrying }) => retrying],
   ['failed_jobs', 'Dead-lettered jobs that have not been retried or discarded.', ({ failed }) => failed],
   [
     'oldest_ready_job_age_seconds',

@@ -280,6 +280,7 @@ function metricsContract(start: StartFixture): void {
       expect(lines.filter((line) => line.includes('"mail"'))).toEqual([
         'polder_queue_waiting_jobs{queue="mail"} 2',
         'polder_queue_running_jobs{queue="mail"} 0',
+        'polder_queue_retrying_jobs{queue="mail"} 0',
         'polder_queue_failed_jobs{queue="mail"} 3',
         expect.stringMatching(/^polder_queue_oldest_ready_job_age_seconds\{queue="mail"\} 3[5-9]\d\d(\.\d+)?$/),
         'polder_queue_workers{queue="mail"} 0',
