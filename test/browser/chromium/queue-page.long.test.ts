@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { ClientError, inProcess, type Store } from '@polder/client';
+import { ClientError, inProcess, type Job, type Queue, type Store } from '@polder/client';
 import { queuePage } from '@polder/client/queue-page';
 import { type Member, startMember } from '@polder/server';
 import axe from 'axe-core';
@@ -27,6 +27,15 @@ async function serve(listener: RequestListener): Promise<string> {
   servers.push(server);
   await once(server, 'listening');
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}/admin/jobs`;
+}
+
+/** Runs a worker until the job is suspended. */
+async function suspend(queue: Queue<unknown>, id: string, handler: (job: Job<unknown>) => unknown): Promise<void> {
+  const stop = new AbortController();
+  const worker = queue.work(handler, { signal: stop.signal });
+  await expect.poll(async () => (await queue.get(id))?.state).toBe('delayed');
+  stop.abort();
+  await worker;
 }
 
 describe.skipIf(executablePath === null)('the queue page in a browser', () => {
@@ -203,6 +212,42 @@ describe.skipIf(executablePath === null)('the queue page in a browser', () => {
     expect(await page.getByRole('listitem').count()).toBe(1);
   });
 
+  test('keeps a message that was not sent, and sends it once despite a lost answer and a double click', async () => {
+    const queue = store.queue('plans');
+    await queue.add('first', { id: 'ann' });
+    await suspend(queue, 'ann', (job) => (job.value === 'first' ? job.continue('second') : job.receive('change')));
+    const page = await browser.newPage();
+    onTestFinished(() => page.close());
+    await page.goto(`${url}?queue=plans`);
+    await page.getByText('Send change …').click();
+    const field = page.getByLabel('The message as JSON');
+    const button = page.getByRole('button', { name: 'Send' });
+    for (const [json, problem] of [
+      ['pro', 'The message is not JSON'],
+      [JSON.stringify('x'.repeat(20_000)), 'The message is too long'],
+    ] as const) {
+      await field.fill(json);
+      await button.click();
+      await page.getByText(problem).waitFor();
+      expect(await field.inputValue()).toBe(json);
+    }
+    await field.fill('{\n"plan": "プロ + 100%"}');
+    await page.route(
+      /do=send/,
+      (route) =>
+        route
+          .fetch({ headers: { ...route.request().headers(), 'sec-fetch-site': 'same-origin' } })
+          .then(() => route.abort()),
+      { times: 1 },
+    );
+    await button.click();
+    await page.getByText('It is safe to press Send again.').waitFor();
+    expect((await queue.get('ann'))?.messages).toHaveLength(1);
+    await button.dblclick();
+    await page.getByText('The message is stored.').waitFor();
+    expect((await queue.get('ann'))?.messages).toMatchObject([{ name: 'change', value: { plan: 'プロ + 100%' } }]);
+  });
+
   test('works in Fastify: finding a job, and retrying, expiring and discarding failed jobs', async () => {
     const handler = queuePage(store, { allow: () => true });
     const app = fastify({ forceCloseConnections: true });
@@ -252,6 +297,10 @@ describe.skipIf(executablePath === null)('the queue page in a browser', () => {
     const longName = 'x'.repeat(300);
     await store.queue(longName).add(longName, { id: longName });
     await store.put(`queues/${longName}/failed/${longName}`, JSON.stringify({ value: longName, error: longName }));
+    const tree = store.queue(`tree-${width}`);
+    await tree.add(1, { id: longName });
+    const children = [{ queue: tree, value: 2, after: '1h' }] as const;
+    await suspend(tree, longName, (job) => Promise.all([job.fanOut('pay', children), job.receive('x'.repeat(100))]));
     await page.setViewportSize({ width, height: 800 });
     await page.emulateMedia({ colorScheme });
     for (const query of [
@@ -259,6 +308,8 @@ describe.skipIf(executablePath === null)('the queue page in a browser', () => {
       `?queue=${longName}`,
       `?queue=${longName}&list=failed&from=x`,
       `?queue=${longName}&job=${longName}`,
+      `?queue=tree-${width}`,
+      `?queue=tree-${width}&job=${longName}`,
     ]) {
       await page.goto(url + query);
       await page.evaluate(axe.source);

@@ -2,12 +2,13 @@
 
 import { QueueControl, type QueueCounts } from '../queue/control/control.ts';
 import { prefixEnd, QueueKeys } from '../queue/layout/keys.ts';
-import { SortKeyGenerator } from '../queue/layout/sort-keys.ts';
 import { chunk } from '../queue/layout/transactions.ts';
 import { OldKeys } from '../queue/old-formats/old-keys.ts';
+import { Queues } from '../queue/queue.ts';
 import { checkName } from '../recipes/shared/arguments.ts';
 import { getWithLimits } from '../store/operations.ts';
 import type { BasicStore, RangeResult } from '../store/types.ts';
+import type { UnreadMessage } from '../store/workflow-types.ts';
 import { systemClock } from '../support/clock.ts';
 import { ClientError, misuseError } from '../support/error.ts';
 
@@ -34,7 +35,7 @@ type Gap = readonly [from: string, to: string];
 
 export class Catalogue {
   readonly #store: BasicStore;
-  readonly #sortKeys = new SortKeyGenerator(systemClock);
+  readonly #queues: Queues;
   /** The queues that the program has selected, or null for all queues. */
   readonly #selectedNames: ReadonlySet<string> | null;
   /** The queues that were in use when `countAll` last ran. */
@@ -52,12 +53,35 @@ export class Catalogue {
     }
     for (const name of selectedNames ?? []) checkName(name, 'A queue');
     this.#store = store;
+    // A `BasicStore` does not signal that it closes. Its requests fail instead.
+    const closeSignal = new AbortController().signal;
+    this.#queues = new Queues({ store, clock: systemClock, closeSignal, pendingWork: new Set() });
     this.#selectedNames = selectedNames === undefined ? null : new Set(selectedNames);
   }
 
   /** Returns null for a queue that the program has not selected. Without `mayWrite`, reading it converts no old job. */
   queue(name: string, mayWrite: boolean): QueueControl<unknown> | null {
-    return name !== '' && (this.#selectedNames?.has(name) ?? true) ? this.#createControl(name, mayWrite) : null;
+    return this.isSelected(name) ? this.#createControl(name, mayWrite) : null;
+  }
+
+  isSelected(name: string): boolean {
+    return name !== '' && (this.#selectedNames?.has(name) ?? true);
+  }
+
+  /** Resolves with false if the job has ended, if a newer job has its id, or if its queue is not selected. */
+  async send(queue: string, handle: string, { name, id, value }: Omit<UnreadMessage, 'sentMs'>): Promise<boolean> {
+    const jobId = await this.queue(queue, true)?.findIdIfNewest({ handle });
+    return typeof jobId === 'string' && this.#queues.queue(queue).send(jobId, name, value, { id });
+  }
+
+  /** Resolves with the name of a selected queue that has a job with this id, or with null. */
+  async findQueueOf(id: string): Promise<string | null> {
+    for (const names of chunk(await this.#listNames(), CONCURRENCY)) {
+      const jobs = await Promise.all(names.map((name) => this.#createControl(name, false).get(id)));
+      const name = names.find((_, index) => jobs[index] !== null);
+      if (name !== undefined) return name;
+    }
+    return null;
   }
 
   /** Resolves with the queues, sorted by name. Concurrent callers share the reads. */
@@ -69,13 +93,16 @@ export class Catalogue {
   }
 
   #createControl(name: string, mayWrite: boolean): QueueControl<unknown> {
-    const context = { store: this.#store, clock: systemClock };
-    return new QueueControl(context, new QueueKeys(name), this.#sortKeys, {}, !mayWrite);
+    const { context, sortKeys } = this.#queues;
+    return new QueueControl(context, new QueueKeys(name), sortKeys, {}, !mayWrite);
+  }
+
+  async #listNames(): Promise<string[]> {
+    return [...(this.#selectedNames ?? (await this.#discover()))].sort();
   }
 
   async #count(): Promise<readonly CountedQueue[]> {
-    const names = [...(this.#selectedNames ?? (await this.#discover()))].sort();
-    const queues = await mapConcurrently(names, async (name) => ({
+    const queues = await mapConcurrently(await this.#listNames(), async (name) => ({
       name,
       ...(await this.#createControl(name, false).counts()),
     }));

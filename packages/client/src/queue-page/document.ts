@@ -28,6 +28,9 @@ function toMarkup(part: Interpolation): string {
   return `${part as string | number}`.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
 }
 
+/** The request header that carries a message, as a query string with the parameters `id` and `json`. */
+export const MESSAGE_HEADER = 'polder-message';
+
 /** The colours match those of the lab, Polder's browser-based simulator. */
 const STYLE = `
 :root { color-scheme: light dark; --paper: #fbfcfc; --sheet: #fff; --ink: #15222c; --ink-2: #4a5b67; --line: #dfe5e8;
@@ -38,7 +41,7 @@ const STYLE = `
 body { background: var(--paper); color: var(--ink); font: 15px/1.5 system-ui, sans-serif; overflow-wrap: anywhere; }
 main { max-width: 1080px; margin: 0 auto; padding: 48px 40px 80px; }
 a { color: var(--lead); text-decoration: none; }
-a:hover { text-decoration: underline; }
+a:hover, p a { text-decoration: underline; }
 :focus-visible { outline: 2px solid var(--lead); outline-offset: 2px; }
 h1 { font-size: 29px; line-height: 1.27; font-weight: 500; }
 code, pre { font: 13px/1.55 ui-monospace, SFMono-Regular, Menlo, Consolas, monospace; }
@@ -56,7 +59,7 @@ button:hover, .sure > summary:hover { border-color: var(--ink-2); }
 .note { margin: 20px 0; padding: 10px 14px; border-radius: 8px; background: var(--soft); }
 .note.ask { background: var(--ask-soft); }
 #held button { margin-left: 8px; }
-#stale, #held { position: fixed; inset: auto 16px 0; margin-inline: auto; width: fit-content; }
+aside { position: fixed; z-index: 2; inset: auto 16px 0; margin-inline: auto; width: fit-content; }
 .row { display: flex; gap: 12px 24px; justify-content: space-between; align-items: flex-start; }
 .row > :first-child { flex: 1; min-width: 0; }
 .head { margin-top: 8px; }
@@ -83,14 +86,18 @@ li h2 { font-size: 15px; font-weight: 600; white-space: pre-wrap; }
 .buttons { display: flex; flex-wrap: wrap; gap: 8px; }
 .sure { position: relative; }
 .sure > summary { display: block; }
-.sure > div { position: absolute; z-index: 1; right: 0; top: 44px; width: 250px; padding: 14px; border: 1px solid var(--line-2);
+.sure > div { position: absolute; z-index: 1; right: 0; top: 44px; width: 320px; max-width: calc(100vw - 32px); padding: 14px; border: 1px solid var(--line-2);
   border-radius: 8px; background: var(--sheet); }
+.sure p:not(:first-child) { margin-top: 16px; }
 .sure button { display: block; margin-top: 10px; color: var(--bad); border-color: var(--bad); }
 progress { width: 200px; margin-right: 12px; accent-color: var(--lead); vertical-align: middle; }
 .end { margin-top: 20px; align-items: center; }
 .tools { display: flex; flex-wrap: wrap; gap: 12px 24px; justify-content: space-between; margin: 16px 0 4px; }
 .find { display: flex; gap: 8px; align-items: center; min-width: 0; white-space: nowrap; }
-.find textarea { width: 220px; min-width: 0; max-height: 120px; field-sizing: content; resize: none; white-space: pre-wrap; }
+textarea { min-width: 0; max-height: 120px; field-sizing: content; resize: none; white-space: pre-wrap; }
+.find textarea { width: 220px; }
+.send { display: flex; gap: 8px; align-items: flex-start; max-width: 480px; margin: 8px 0; }
+.send textarea { flex: 1; }
 @media (max-width: 760px) {
   main { padding: 24px 16px 64px; }
   h1 { font-size: 22px; }
@@ -115,7 +122,7 @@ progress { width: 200px; margin-right: 12px; accent-color: var(--lead); vertical
  */
 const SCRIPT = `
 const here = new URL(location.href);
-for (const name of ['outcome', 'count', 'do', 'handle', 'id', 'begun', 'age']) here.searchParams.delete(name);
+for (const name of ['outcome', 'count', 'do', 'handle', 'id', 'begun', 'age', 'name']) here.searchParams.delete(name);
 if (here.href !== location.href) history.replaceState(null, '', here);
 const [view, stale, held] = ['view', 'stale', 'held'].map((id) => document.getElementById(id));
 const parts = (root) => [...root.querySelectorAll('[data-live]')];
@@ -197,6 +204,39 @@ view.addEventListener('submit', (event) => {
 `;
 
 /**
+ * Sends a message without leaving the page, so that its text survives an error. The message travels in a header,
+ * because servers log URLs. Its id stays the same until its text changes, so the job drops a repeat.
+ */
+const MESSAGE_SCRIPT = `
+const unsent = document.getElementById('unsent');
+const drafts = new Map();
+async function send(form) {
+  const json = form.querySelector('textarea').value;
+  if (drafts.get(form)?.json !== json) drafts.set(form, { json, id: crypto.getRandomValues(new Uint32Array(4)).join('-') });
+  const headers = { '${MESSAGE_HEADER}': new URLSearchParams(drafts.get(form)) };
+  const response = await fetch(form.action, { method: 'POST', headers, signal: AbortSignal.timeout(60000) });
+  const page = new DOMParser().parseFromString(await response.text(), 'text/html');
+  const isOwnPage = page.getElementById('view') !== null;
+  if (isOwnPage && response.redirected) return location.assign(response.url);
+  if (isOwnPage) return page.querySelector('#action-error, .lead').textContent;
+  if (response.status === 431) return 'The message is too long for this server. Use the command "polder job send".';
+  return 'The server has sent another page, with status ' + response.status + '. It is safe to press Send again.';
+}
+document.addEventListener('submit', async (event) => {
+  if (!event.target.matches('.send')) return;
+  event.preventDefault();
+  if (isSending) return;
+  unsent.hidden = true;
+  const problem = await send(event.target).catch(() => 'The server does not answer. It is safe to press Send again.');
+  if (problem === undefined) return;
+  isSending = false;
+  unsent.textContent = problem;
+  unsent.hidden = false;
+});
+document.addEventListener('input', () => (unsent.hidden = true));
+`;
+
+/**
  * One gesture has one effect. A second press is dropped while the first is under way. The answer moves another control
  * under the pointer, so a click at the same place is ignored for a second. This script runs before anything is drawn.
  */
@@ -229,7 +269,7 @@ export const HEADERS = {
   'content-type': 'text/html; charset=utf-8',
   'content-security-policy': [
     "default-src 'none'",
-    `script-src ${toCspHash(GESTURE_SCRIPT)} ${toCspHash(SCRIPT)}`,
+    `script-src ${toCspHash(GESTURE_SCRIPT)} ${toCspHash(SCRIPT)} ${toCspHash(MESSAGE_SCRIPT)}`,
     `style-src ${toCspHash(STYLE)}`,
     'img-src data:',
     "connect-src 'self'",
@@ -260,10 +300,12 @@ export function renderDocument(title: string, main: Html): string {
 <body>
 <main><div id="view">${main}</div></main>
 <aside aria-label="Updates" aria-live="polite">
+<p id="unsent" class="note ask" hidden></p>
 <p id="stale" class="note ask" hidden></p>
 <p id="held" class="note ask" hidden>The jobs have changed. <button>Update</button></p>
 </aside>
 <script type="module">${new Html(SCRIPT)}</script>
+<script type="module">${new Html(MESSAGE_SCRIPT)}</script>
 </body>
 </html>
 `.markup;

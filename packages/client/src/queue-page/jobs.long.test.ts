@@ -185,7 +185,7 @@ test('says what a job waits for, links to its failed child, and shows its result
   const childId = (await queue.failed())[0]?.id ?? '';
   const send = await serve(queuePage(store, allowAll));
   const page = await send('?queue=mail&list=waiting');
-  expect(visibleText(page)).toMatch(/1 job waits for a message\. 1 job waits for children\./);
+  expect(visibleText(page)).toContain('Suspended jobs: 1 in receive, 1 in fanOut.');
   expect(visibleText(page)).toMatch(
     /A suspended Waits for the message (<|&lt;|&#60;)approval.*pay ?: 0 of 1 have ended/,
   );

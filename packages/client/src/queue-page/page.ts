@@ -4,19 +4,21 @@
  * have consumed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { InspectedJob, QueueControl } from '../queue/control/control.ts';
-import type { BasicStore, Duration } from '../store/types.ts';
-import { ClientError } from '../support/error.ts';
+import type { InspectedJob, QueueControl, QueueCounts } from '../queue/control/control.ts';
+import type { BasicStore, Duration, FailedChild } from '../store/types.ts';
+import { ClientError, misuseError } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';
 import { Catalogue } from './catalogue.ts';
-import { HEADERS, type Html, renderDocument } from './document.ts';
+import { HEADERS, type Html, MESSAGE_HEADER, renderDocument } from './document.ts';
 import { RequestGuard } from './guard.ts';
 import type { QueueMetricsOptions } from './metrics.ts';
 import {
   type ButtonAction,
+  buildJobUrl,
   buildUrl,
   type JobListing,
   LIST_NAMES,
+  MAX_NAMED_JOBS,
   type Press,
   type Route,
   renderError,
@@ -53,13 +55,23 @@ const PAGE_SIZE = 50;
  * A button's action. A single-job action resolves with whether the job was found. A bulk action resolves with the
  * number of affected jobs.
  */
-type Action = (queue: QueueControl<unknown>, getParameter: (name: string) => string) => Promise<boolean | number>;
+type Action = (
+  queue: QueueControl<unknown>,
+  getParameter: (name: string) => string,
+  context: { readonly catalogue: Catalogue; readonly request: IncomingMessage },
+) => Promise<boolean | number>;
 
 const BUTTON_ACTIONS: Readonly<Record<ButtonAction, Action>> = {
   retry: (queue, getParameter) => queue.retry({ handle: getParameter('handle') }),
   discard: (queue, getParameter) => queue.discard({ handle: getParameter('handle') }),
   cancel: (queue, getParameter) =>
     queue.cancel({ handle: getParameter('handle') }, { running: getParameter('begun') === 'true' }),
+  unwind: (queue, getParameter) => queue.cancel({ handle: getParameter('handle') }, { unwind: true }),
+  send: (_, getParameter, { catalogue, request }) =>
+    catalogue.send(getParameter('queue'), getParameter('handle'), {
+      name: getParameter('name'),
+      ...parseMessage(request),
+    }),
   'cancel-all': (queue) => queue.cancelAll(),
   'retry-all': (queue) => queue.retryAll(),
   'discard-all': (queue) => queue.discardAll(),
@@ -133,18 +145,40 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
 }
 
 async function handleView(catalogue: Catalogue, query: URLSearchParams, isEditable: boolean): Promise<PageResponse> {
-  if (!query.has('queue')) return { status: 200, main: renderOverview(await catalogue.countAll()) };
   const route = parseRoute(query);
+  if (!query.has('queue') && route.job !== '') return redirectToJob(catalogue, route.job);
+  if (!query.has('queue')) return { status: 200, main: renderOverview(await catalogue.countAll()) };
   const queue = catalogue.queue(route.queue, isEditable);
   if (queue === null) return errorPage(404, 'The page has no such queue.');
   const [counts, jobs, oldJobCount] = await Promise.all([
-    queue.counts(),
+    loadCounts(queue),
     loadJobs(queue, route),
     isEditable ? 0 : queue.countOldJobs(),
   ]);
   const outcome = { name: query.get('outcome') ?? '', count: Number(query.get('count')), jobId: query.get('id') };
-  const main = renderQueue({ route, counts, jobs, isEditable, outcome, oldJobCount });
+  const showsQueue = (name: string): boolean => catalogue.isSelected(name);
+  const main = renderQueue({ route, counts, jobs, isEditable, showsQueue, outcome, oldJobCount });
   return { status: 200, title: `${route.queue} · Queues`, main };
+}
+
+async function redirectToJob(catalogue: Catalogue, id: string): Promise<PageResponse> {
+  const queue = await catalogue.findQueueOf(id);
+  if (queue === null)
+    return errorPage(404, 'No queue of this page has that job. It has ended, or it is in another queue.');
+  return { status: 303, headers: { location: buildJobUrl(queue, id) } };
+}
+
+/** The failed children of a removed parent stay in the counts until a worker has handled that parent's check. */
+async function loadCounts(queue: QueueControl<unknown>): Promise<QueueCounts> {
+  const counts = await queue.counts();
+  if (counts.pendingChecks === 0 || counts.failedChildren === undefined) return counts;
+  const failedChildren: FailedChild[] = [];
+  for (const parentId of new Set(counts.failedChildren.map((child) => child.parentId))) {
+    const waits = (await queue.inspect(parentId, PAGE_SIZE)).flatMap((parent) => parent.waits ?? []);
+    failedChildren.push(...waits.flatMap(({ children }) => children?.failed ?? []));
+    if (failedChildren.length > MAX_NAMED_JOBS) break;
+  }
+  return { ...counts, failedChildren };
 }
 
 async function loadJobs(queue: QueueControl<unknown>, { list, from, job }: Route): Promise<JobListing> {
@@ -173,7 +207,7 @@ async function handleAction(catalogue: Catalogue, request: IncomingMessage): Pro
   const press = parsePress(request);
   if (press === null) return errorPage(400, 'The page has no such button.');
   const { action, jobId } = press;
-  const result = await BUTTON_ACTIONS[action](queue, (name) => query.get(name) ?? '');
+  const result = await BUTTON_ACTIONS[action](queue, (name) => query.get(name) ?? '', { catalogue, request });
   const outcome = result === false || result === 0 ? `no-${action}` : action;
   const count = typeof result === 'number' ? { count: String(result) } : {};
   // Post/Redirect/Get: a reload does not repeat the action.
@@ -185,6 +219,20 @@ async function handleAction(catalogue: Catalogue, request: IncomingMessage): Pro
 
 function parseQuery({ url = '' }: IncomingMessage): URLSearchParams {
   return new URLSearchParams(/\?(.*)/s.exec(url)?.[1]);
+}
+
+function parseMessage({ headers }: IncomingMessage): { readonly id: string; readonly value: unknown } {
+  const fields = new URLSearchParams(String(headers[MESSAGE_HEADER] ?? ''));
+  const id = fields.get('id');
+  if (id === null)
+    throw misuseError(
+      `The request lacks the header ${MESSAGE_HEADER}. Enable JavaScript, and let proxies forward that header.`,
+    );
+  try {
+    return { id, value: JSON.parse(fields.get('json') ?? '') };
+  } catch {
+    throw misuseError('The message is not JSON, so it was not sent. A string needs double quotes, as in "yes".');
+  }
 }
 
 function parsePress(request: IncomingMessage): Press | null {
