@@ -50,6 +50,7 @@ function shieldChains<Value>(promise: Promise<Value>): Promise<Value> {
     });
     return shieldChains(derived) as never;
   };
+  // oxlint-disable-next-line unicorn/no-thenable -- The object is a promise already.
   return Object.defineProperty(promise, 'then', { value: then, writable: true, configurable: true });
 }
 
