@@ -300,3 +300,26 @@ test('a job counts as retrying from its failure until it is suspended', async ()
   await work(handler, { attempts: 2 });
   expect([await countErrors(), (await queue.get('A'))?.error]).toEqual([0, undefined]);
 });
+
+test('a deadline that passes during a slow count of the children beats a child that ends later (Q16)', async () => {
+  const { queue, children, clock, connect } = startQueues();
+  await queue.add(0, KEPT);
+  const slow = connect();
+  const parent: Handler = (job) => {
+    const deadline = job.sleep('deadline', new Date(START_WALL_MS + 2 * SECOND)).then(() => 'late');
+    const parts = [{ queue: slow.store.queue('b'), value: 0 }];
+    // The step keeps the job from being suspended, and cuts its worker off while that polls the children.
+    const busy = job.step('busy', async () => {
+      await clock.sleep(SECOND);
+      slow.client.partition();
+      await clock.sleep(3 * SECOND);
+    });
+    return Promise.all([Promise.race([deadline, job.fanOut('parts', parts)]), busy]);
+  };
+  void slow.store.queue('a').work(parent);
+  await clock.sleep(2.5 * SECOND);
+  void children.work(() => 'part');
+  await clock.sleep(0.5 * SECOND);
+  slow.client.heal();
+  expect(await queue.result('A')).toEqual(['late', null]);
+});
