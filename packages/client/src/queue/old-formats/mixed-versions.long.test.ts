@@ -3,12 +3,15 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { buildRelease, isInHistory, LATEST_RELEASE } from '@polder/test-support/releases';
 import { seedCount } from '@polder/test-support/seeds';
-import { expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { withRecipes } from '../../connect/with-recipes.ts';
-import type { Job, Queue } from '../../store/types.ts';
+import { bytes } from '../../store/operations.ts';
+import type { Job, Queue, WorkOptions } from '../../store/types.ts';
 import { VirtualClock } from '../../testing/virtual-clock.ts';
+import { type Handler, SECOND } from '../../testing/virtual-queues.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
+import { prefixEnd, QueueKeys } from '../layout/keys.ts';
 
 const LIMITS: Record<string, number> = { ann: 1, bob: 1, cy: 2, dee: 3 };
 const GROUPS = Object.keys(LIMITS);
@@ -170,3 +173,231 @@ test.runIf(isInHistory(LATEST_RELEASE)).each(['the latest release', "today's cod
     }
   },
 );
+
+describe.runIf(isInHistory(LATEST_RELEASE))('beside processes of 0.10.0 (Q22)', () => {
+  const KEPT = { id: 'A', keepResult: '1d' };
+  const UNWIND = { unwind: true };
+  const fail = (): never => {
+    throw new Error('503');
+  };
+
+  async function startVersions() {
+    const released = await loadRelease();
+    const clock = new VirtualClock();
+    onTestFinished(() => clock.stop());
+    const server = new VirtualServer(clock);
+    const connect = (version: typeof current) => {
+      const client = server.connect();
+      const store = version.withRecipes(version.embeddedStore(client, { clock: client.clock }), client.clock);
+      return { client, queue: store.queue('q') };
+    };
+    /** Works on a queue for 15 s, which is longer than a dead worker's lease lasts. */
+    const work = async (worked: Queue<unknown>, handler: Handler, options: WorkOptions = {}) => {
+      const stop = new AbortController();
+      const worker = worked.work(handler, { signal: stop.signal, onEnd: () => undefined, ...options });
+      await clock.sleep(15 * SECOND);
+      stop.abort();
+      await worker;
+    };
+    const old = connect(released).queue;
+    const { queue } = connect(current);
+    /** Checks that an old worker alone passes over the ready job A, and serves a plain job that was added later. */
+    const expectGuarded = async () => {
+      const ids: string[] = [];
+      const { id } = await old.add('plain');
+      await work(old, (job) => ids.push(job.id));
+      expect([ids, await queue.get('A')]).toMatchObject([[id], { state: 'waiting' }]);
+    };
+    /** Starts a worker that is killed as soon as a payload contains `text`, before it can make another request. */
+    const workUntilStored = (text: string, handler: Handler) => {
+      const doomed = connect(current);
+      const { payloads } = new QueueKeys('q');
+      doomed.client.chooseFault = () => {
+        const result = server.query({ type: 'range', key: bytes(payloads), rangeEnd: bytes(prefixEnd(payloads)) });
+        const stored = result.type === 'ok' && result.response.type === 'range' ? result.response.kvs : [];
+        if (!stored.some(({ value }) => new TextDecoder().decode(value).includes(text))) return 'none';
+        doomed.client.kill();
+        return 'lostRequest';
+      };
+      void doomed.queue.work(handler);
+      return clock.sleep(SECOND);
+    };
+    return { clock, old, queue, work, expectGuarded, workUntilStored };
+  }
+
+  /** Each handler does one thing that 0.10.0 would misread, which `storedText` shows in the payload. */
+  describe.each<{ deed: string; storedText: string; begin: Handler }>([
+    { deed: 'continued', storedText: '"round":1', begin: (job) => (job.value === 0 ? job.continue(1) : 'expected') },
+    {
+      deed: 'received a name again',
+      storedText: '"turn":1',
+      begin: (job) => job.receive('order').then(() => job.receive('order')),
+    },
+    {
+      deed: 'begun to wait for a name again',
+      storedText: '"turn":1',
+      begin: async (job) => {
+        await job.receive('refund', { timeout: 0 });
+        return (await job.receive('refund', { timeout: '20s' })) ?? 'expected';
+      },
+    },
+    {
+      deed: 'stored a failure',
+      storedText: '"failure"',
+      begin: (job) => job.step('charge', fail, { attempts: 1 }).catch(() => 'expected'),
+    },
+  ])('a job that has $deed', ({ storedText, begin }) => {
+    const handler: Handler = async (job) => {
+      const result = await begin(job);
+      await job.sleep('rest', '20s');
+      return result;
+    };
+
+    test.each(['stops', 'is killed right after that write'])(
+      'never goes to an old worker if the new one %s',
+      async (fate) => {
+        const { queue, work, expectGuarded, workUntilStored } = await startVersions();
+        await queue.add(0, KEPT);
+        for (const value of ['first', 'expected']) await queue.send('A', 'order', value, { id: value });
+        await (fate === 'stops' ? work(queue, handler) : workUntilStored(storedText, handler));
+        expect((await queue.get('A'))?.state).toBe(fate === 'stops' ? 'delayed' : 'running');
+        await expectGuarded();
+        for (let count = 0; count < 3; count++) await work(queue, handler);
+        expect(await queue.result('A', { timeout: '1s' })).toBe('expected');
+      },
+    );
+  });
+
+  test.each(['is suspended', 'is ready', 'waits for its retry'])(
+    'an old worker does not claim a job that was cancelled while it %s',
+    async (state) => {
+      const { old, queue, work, expectGuarded } = await startVersions();
+      const charge = vi.fn(() => 'charged');
+      if (state === 'waits for its retry') charge.mockImplementationOnce(fail);
+      const handler: Handler = async (job) => {
+        const receipt = await job.step('charge', charge);
+        return job.sleep('trip', '20s').catch(({ code }) => [receipt, code]);
+      };
+      await old.add(0, KEPT);
+      await work(old, handler, { retry: () => '20s' });
+      if (state === 'is ready') await old.reschedule('A', { after: 0 });
+      expect(await queue.cancel('A', UNWIND)).toBe(true);
+      await expectGuarded();
+      await work(queue, handler);
+      expect(await queue.result('A', { timeout: '1s' })).toEqual(['charged', 'Cancelled']);
+    },
+  );
+
+  test.each(['before', 'after'])(
+    'a job that is cancelled while an old worker holds it, %s its wait is stored, unwinds once that worker has suspended it',
+    async (moment) => {
+      const { clock, old, queue, work } = await startVersions();
+      const handler: Handler = async (job) => {
+        const startTrip = () => job.sleep('trip', '30d').catch(({ code }) => code);
+        const earlyTrip = moment === 'after' ? startTrip() : undefined;
+        await job.step('charge', () => clock.sleep(5 * SECOND));
+        return earlyTrip ?? startTrip();
+      };
+      await old.add(0, KEPT);
+      const oldWorker = work(old, handler);
+      await clock.sleep(SECOND);
+      expect([(await queue.get('A'))?.state, await queue.cancel('A', UNWIND)]).toEqual(['running', true]);
+      // The new worker sees the cancellation's alert while the old one still holds the job.
+      await Promise.all([oldWorker, work(queue, handler)]);
+      await work(queue, handler);
+      expect(await queue.result('A', { timeout: '1s' })).toBe('Cancelled');
+    },
+  );
+
+  test.each([
+    ['receives a timely', 0, 'spring'],
+    ['does not receive a late', 10 * SECOND, 'none'],
+  ])('an old worker %s message with an id', async (_, delayMs, expected) => {
+    const { clock, old, queue, work } = await startVersions();
+    const handler: Handler = async (job) => {
+      const coupon = await job.receive('coupon', { timeout: '20s' });
+      await job.step('price', () => coupon ?? 'none');
+      await job.sleep('trip', '30d');
+    };
+    await queue.add(0, KEPT);
+    await work(old, handler);
+    await clock.sleep(delayMs);
+    expect(await queue.send('A', 'coupon', 'spring', { id: '1' })).toBe(true);
+    await work(old, handler);
+    const job = await queue.get('A');
+    expect(job?.steps?.at(-1)).toMatchObject({ name: 'price', value: expected });
+    expect(job?.messages?.map(({ value }) => value)).toEqual(expected === 'none' ? ['spring'] : undefined);
+  });
+
+  test("an old client's `send` and `retry` keep a job's round, message ids and cancellation", async () => {
+    const { old, queue, work, expectGuarded } = await startVersions();
+    const charge = vi.fn(() => 'charged').mockImplementationOnce(fail);
+    const handler: Handler = async (job) => {
+      if (job.value === 0) return job.continue(await job.receive('plan'));
+      await job.step('charge', charge);
+      return job
+        .sleep('period', '30d')
+        .catch(async ({ code }) => [code, await job.receive('a'), await job.receive('b')]);
+    };
+    await queue.add(0, KEPT);
+    await queue.send('A', 'plan', 'pro', { id: '1' });
+    await work(queue, handler, { attempts: 1 });
+    expect([await queue.cancel('A', UNWIND), (await queue.get('A'))?.state]).toEqual([true, 'failed']);
+    expect([await old.send('A', 'a', 1), await old.retry('A'), await old.send('A', 'b', 2)]).toEqual([
+      true,
+      true,
+      true,
+    ]);
+    expect(await queue.send('A', 'plan', 'pro', { id: '1' })).toBe(true);
+    const messages = [{ name: 'a' }, { name: 'b' }];
+    expect(await queue.get('A')).toMatchObject({ value: 'pro', round: 1, isCancelled: true, messages });
+    await expectGuarded();
+    await work(queue, handler);
+    expect(await queue.result('A', { timeout: '1s' })).toEqual(['Cancelled', 1, 2]);
+  });
+
+  test("an old worker's dead letter keeps the job's message ids, and a cancellation that came while it held the job", async () => {
+    const { old, queue, work, expectGuarded } = await startVersions();
+    const charge = vi.fn(async () => 'charged').mockImplementationOnce(() => queue.cancel('A', UNWIND).then(fail));
+    const handler: Handler = async (job) => {
+      const plan = await job.receive('plan');
+      await job.step('charge', charge);
+      return job.sleep('period', '30d').catch(({ code }) => [plan, code]);
+    };
+    await queue.add(0, KEPT);
+    await queue.send('A', 'plan', 'pro', { id: '1' });
+    await work(old, handler, { attempts: 1 });
+    expect(await queue.send('A', 'plan', 'pro', { id: '1' })).toBe(true);
+    const job = await queue.get('A');
+    expect([job?.state, job?.isCancelled, job?.messages]).toEqual(['failed', true, undefined]);
+    await old.retry('A');
+    await expectGuarded();
+    await work(queue, handler);
+    expect(await queue.result('A', { timeout: '1s' })).toEqual(['pro', 'Cancelled']);
+  });
+
+  test.each(['ready', 'delayed and due'])(
+    'an old worker alone serves plain jobs behind 2,000 guarded jobs that are %s',
+    async (state) => {
+      const { clock, old, queue, work } = await startVersions();
+      const dueDate = new Date(clock.wallMs() + 20 * SECOND);
+      await queue.addAll(Array.from({ length: 2_000 }, () => ({ value: 0 })));
+      await work(queue, (job) => (job.value === 0 ? job.continue(1) : job.sleep('period', dueDate)), {
+        concurrency: 100,
+      });
+      await clock.sleep(10 * SECOND);
+      // The old worker's scheduler makes the due jobs ready.
+      if (state === 'ready') await work(old, () => undefined);
+      await old.addAll([
+        { value: 'ready' },
+        { value: 'delayed', after: 1 },
+        { value: 'low', priority: 'low' },
+        { value: 'keyed', key: 'ann' },
+      ]);
+      const values: unknown[] = [];
+      await work(old, (job) => values.push(job.value));
+      expect(values.toSorted()).toEqual(['delayed', 'keyed', 'low', 'ready']);
+      expect([await queue.status(), await queue.failed()]).toMatchObject([{ waiting: 2_000, running: 0 }, []]);
+    },
+  );
+});
