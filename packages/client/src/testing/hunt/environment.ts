@@ -18,6 +18,8 @@ export interface Environment {
   log(text: string): void;
   /** Ends the run with a violation. Only the first violation counts. */
   violate(invariant: string, message: string): void;
+  /** Counts a visit to a coverage point, which the scenario can require with `sometimes`. */
+  reach(point: string): void;
 }
 
 /** Creates a scenario that runs `workload` once per seed. An uncaught error violates `errorInvariant`. */
@@ -34,7 +36,8 @@ export function clientScenario(
       return true;
     };
     const unmuteWarnings = muteWarnings();
-    workload({ clock: new HostClock(host), log, violate }).then(() => host.mark(FINISHED), onError);
+    const reach = (point: string): void => host.mark(point);
+    workload({ clock: new HostClock(host), log, violate, reach }).then(() => host.mark(FINISHED), onError);
     return { onFrame: () => {}, onOperation: () => {}, onError, end: unmuteWarnings };
   };
   const replicas = programs({ name, members: 1, onlyPromises: true, whereOf: () => null, start });

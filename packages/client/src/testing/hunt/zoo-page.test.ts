@@ -121,14 +121,15 @@ Most have occurred in real client libraries. \`npm run hunt:client\` runs \`pold
 POLDER_BUG=client-lock-without-held npm run hunt:client -- --seeds 1000
 \`\`\`
 
-The ${QUEUE_BUGS.length} bugs of the job queue are also counted separately. They cover each invariant of [its specification](../../../../../client/src/queue/SPEC.md). The queue's
+The ${QUEUE_BUGS.length} bugs of the job queue are also counted separately. They cover the invariants of [its specification](../../../../../client/src/queue/SPEC.md), except Q13 and Q22. No
+search counts watch events or runs an earlier release, so other tests check those two. The queue's
 search uses its public API, with 1 to 20 workers and a model of what each application can observe. Each seed has a backlog, a fault phase and a
 quiet phase, in which liveness and fairness are checked, and enables a random subset of the features and faults. Seeds lower than those in the tables may violate other
 invariants. Any change to the queue's code changes which seeds fail.
 
 \`\`\`
 npm run hunt:client -- --export queue --seeds 1000   # without injected bugs
-npm run hunt:client -- --export workflows            # waits, messages, children and results
+npm run hunt:client -- --export workflows            # waits, messages, children, rounds and cancellations
 POLDER_BUG=client-lost-job-is-finished npm run hunt:client -- --seeds 1000
 \`\`\`
 

@@ -1,17 +1,19 @@
 /**
- * Bugs that are injected into the job queue, at least one for each invariant of `queue/SPEC.md`. Most work by rewriting
- * the queue's transactions before they reach the store. All are listed in the README of the zoo (the catalogue of
- * injected bugs).
+ * Bugs that are injected into the job queue, at least one for each invariant of `queue/SPEC.md` that its searches check.
+ * Most work by rewriting the queue's transactions before they reach the store. All are listed in the README of the zoo
+ * (the catalogue of injected bugs).
  *
  * A group of jobs has a limited number of concurrency slots. A job waits in its group's backlog until it is admitted,
  * that is, given a slot. A wake-up is a key that asks the workers to admit a group's jobs.
  */
 
+import { openedQueues } from '../../../queue/arguments.ts';
 import { parseWorkerName } from '../../../queue/layout/claims.ts';
 import { QueueKeys } from '../../../queue/layout/keys.ts';
 import { extractSortKey, formatTime, parseTimestamp } from '../../../queue/layout/sort-keys.ts';
 import { type Condition, comparisonsOf, type Operation, put, type Step } from '../../../store/operations.ts';
-import type { Lease, Queue, RangeResult, Store, WorkOptions } from '../../../store/types.ts';
+import type { Job, Lease, Queue, RangeResult, Store, WorkOptions } from '../../../store/types.ts';
+import type { Clock } from '../../../support/clock.ts';
 import { ALWAYS, type ClientBug } from '../bugs.ts';
 import type { BugInjection } from '../world.ts';
 import { type Invariant, QUEUE_NAME } from './simulation.ts';
@@ -24,12 +26,8 @@ export interface QueueBug extends ClientBug {
 const KEYS = new QueueKeys(QUEUE_NAME);
 const SPEC = 'queue/SPEC.md';
 
-/** Whether the search of workflows catches the bug, instead of that of plain jobs. */
-export function isWorkflowBug({ invariant }: QueueBug): boolean {
-  return ['Q16', 'Q17', 'Q18', 'Q19'].includes(invariant);
-}
-
-export const QUEUE_BUGS: readonly QueueBug[] = [
+/** The bugs that the search of plain jobs catches. */
+const JOB_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-add-is-not-idempotent',
     invariant: 'Q1',
@@ -197,6 +195,40 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     source: SPEC,
     injection: rewriteWrites(({ type, key }) => (type === 'delete' && key.startsWith(KEYS.errors) ? [] : undefined)),
   },
+];
+
+/** The bugs that the search of workflows catches. */
+const WORKFLOW_BUGS: readonly QueueBug[] = [
+  {
+    id: 'queue-continue-keeps-the-value',
+    invariant: 'Q14',
+    description: '`continue` empties the history but keeps the old value, so the job repeats its round',
+    source: SPEC,
+    injection: replaceJobMethods((job) => ({ continue: () => job.continue(job.value) })),
+  },
+  {
+    id: 'queue-continue-keeps-the-keys',
+    invariant: 'Q14',
+    description: 'a step has the same idempotency key in each round, so a provider drops the second charge as a repeat',
+    source: SPEC,
+    injection: replaceJobMethods((job) => ({
+      step: (name, run, options) =>
+        job.step(
+          name,
+          (step) => run({ ...step, idempotencyKey: step.idempotencyKey.replace(/\/\d+\//, '/') }),
+          options,
+        ),
+    })),
+  },
+  {
+    id: 'queue-past-deadline-moves-to-now',
+    invariant: 'Q16',
+    description: 'a sleep until a past date ends now, so a job that runs late lets later waits win against it',
+    source: SPEC,
+    injection: replaceJobMethods((job, clock) => ({
+      sleep: (name, time) => job.sleep(name, time instanceof Date ? Math.max(0, +time - clock.wallMs()) : time),
+    })),
+  },
   {
     id: 'queue-suspension-misses-a-child',
     invariant: 'Q16',
@@ -218,6 +250,13 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     description: 'a dead letter lacks the messages that its job has accepted, so `receive` times out after `retry`',
     source: SPEC,
     injection: rewriteValues(KEYS.failed, /"inbox":\[.*?\],/g, () => ''),
+  },
+  {
+    id: 'queue-message-ids-are-forgotten',
+    invariant: 'Q17',
+    description: 'a job forgets the ids of the messages that it has received, so a repeated `send` is received twice',
+    source: SPEC,
+    injection: rewriteValues(KEYS.payloads, /(?<="receipts":\[).*?(?=\])/g, () => ''),
   },
   {
     id: 'queue-children-join-in-reverse',
@@ -242,7 +281,44 @@ export const QUEUE_BUGS: readonly QueueBug[] = [
     source: SPEC,
     injection: rewriteWrites(({ type, key }) => (type === 'put' && key.startsWith(KEYS.results) ? [] : undefined)),
   },
+  {
+    id: 'queue-failure-is-stored-as-success',
+    invariant: 'Q20',
+    description:
+      "a step's entry lacks its failure, so a replay goes on where the first attempt has caught `StepFailed`",
+    source: SPEC,
+    injection: rewriteValues(KEYS.payloads, /,"failure":\{"code":"StepFailed".*?\}/g, () => ''),
+  },
+  {
+    id: 'queue-child-keeps-its-failure',
+    invariant: 'Q20',
+    description:
+      'a child does not know of `onFailure`, so it is dead-lettered while its parent waits for `ChildFailed`',
+    source: SPEC,
+    injection: rewriteValues(KEYS.payloads, /,"takesFailure":true/g, () => ''),
+  },
+  {
+    id: 'queue-started-step-is-cancelled',
+    invariant: 'Q21',
+    description: 'a retry counts as a fresh start, so `Cancelled` is thrown at a step that may have had its effect',
+    source: SPEC,
+    injection: rewriteValues(KEYS.delayed, /"hasError":true/g, (field) => `${field},"hasContinued":true`),
+  },
+  {
+    id: 'queue-cancellation-is-thrown-again',
+    invariant: 'Q21',
+    description:
+      'a job does not record that `Cancelled` was thrown, so the waits of its compensation are cancelled too',
+    source: SPEC,
+    injection: rewriteValues(KEYS.payloads, /"cancellation":"thrown"/g, () => '"cancellation":"requested"'),
+  },
 ];
+
+export const QUEUE_BUGS: readonly QueueBug[] = [...JOB_BUGS, ...WORKFLOW_BUGS];
+
+export function isWorkflowBug(bug: QueueBug): boolean {
+  return WORKFLOW_BUGS.includes(bug);
+}
 
 // ── rewriting transactions ──────────────────────────────────────────────────────────────────────────────────────
 
@@ -343,11 +419,24 @@ function replaceQueueMethods(methods: (queue: Queue<unknown>) => Partial<Queue<u
   return { overrideStore: (store) => withMethods(store, methods) };
 }
 
+function replaceJobMethods(methods: (job: Job<unknown>, clock: Clock) => Partial<Job<unknown>>): BugInjection {
+  return {
+    overrideStore: (store, _, clock) =>
+      withMethods(store, (queue) => ({
+        work: (handler, options) => queue.work((job) => handler(overlay(job, methods(job, clock))), options),
+      })),
+  };
+}
+
 function withMethods(store: Store, methods: (queue: Queue<unknown>) => Partial<Queue<unknown>>): Pick<Store, 'queue'> {
   return {
     queue: <T, Result>(...input: Parameters<Store['queue']>) => {
       const queue = store.queue<unknown>(...input);
-      return overlay(queue, methods(queue)) as Queue<T, Result>;
+      const modified = overlay(queue, methods(queue));
+      // `fanOut` accepts only the queues that its store has opened.
+      const origin = openedQueues.get(queue);
+      if (origin !== undefined) openedQueues.set(modified, origin);
+      return modified as Queue<T, Result>;
     },
   };
 }

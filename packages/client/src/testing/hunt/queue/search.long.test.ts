@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { isWorkflowBug, QUEUE_BUGS } from './bugs.ts';
 import { queueScenario } from './run.ts';
 import type { Invariant } from './simulation.ts';
+import { COVERAGE_POINTS } from './workflows/model.ts';
 import { workflowScenario } from './workflows/run.ts';
 
 /** Seeds that `npm test` runs. `npm run hunt:client -- --export queue` runs more. */
@@ -23,11 +24,16 @@ test.each(SEEDS)('the queue upholds its invariants under random faults: seed %i'
   ).toBeNull();
 });
 
-test.each(SEEDS)('workflows uphold their invariants under random faults: seed %i', async (seed) => {
-  expect(
-    (await play(workflowScenario(), seed)).violation,
-    `npm run hunt:client -- --export workflows --seeds 1 --from ${seed}`,
-  ).toBeNull();
+test('workflows uphold their invariants under random faults, and reach each coverage point', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const unreached = new Set<string>(COVERAGE_POINTS);
+  for (const seed of SEEDS) {
+    const { violation, seen } = await play(workflowScenario(), seed);
+    expect(violation, `npm run hunt:client -- --export workflows --seeds 1 --from ${seed}`).toBeNull();
+    for (const point of seen) unreached.delete(point);
+  }
+  expect([...unreached]).toEqual([]);
 });
 
 test('runs are deterministic: equal seeds give equal hashes, and different seeds do not', async () => {
@@ -74,10 +80,13 @@ describe('randomized simulation catches each injected bug', { timeout: TIMEOUT_M
   describe('a job or a callback terminates its worker (Q10)', () => testBugsViolating('Q10'));
   describe('jobs are miscounted (Q11)', () => testBugsViolating('Q11'));
   describe('keys are left behind (Q12)', () => testBugsViolating('Q12'));
-  describe('a finished step runs again, or a failed one is passed over (Q14)', () => testBugsViolating('Q14'));
+  describe('a finished step runs again, a failed one is passed over, or a round is repeated (Q14)', () =>
+    testBugsViolating('Q14'));
   describe('a job is dropped halfway through its steps (Q15)', () => testBugsViolating('Q15'));
-  describe('a wait ends early, or never (Q16)', () => testBugsViolating('Q16'));
-  describe('an accepted message is lost (Q17)', () => testBugsViolating('Q17'));
+  describe('a wait ends early, out of order, or never (Q16)', () => testBugsViolating('Q16'));
+  describe('an accepted message is lost or duplicated (Q17)', () => testBugsViolating('Q17'));
   describe('a parent gets wrong results (Q18)', () => testBugsViolating('Q18'));
   describe('a result is lost (Q19)', () => testBugsViolating('Q19'));
+  describe('a stored failure is lost, or does not reach the parent (Q20)', () => testBugsViolating('Q20'));
+  describe('a cancellation is thrown at the wrong call (Q21)', () => testBugsViolating('Q21'));
 });

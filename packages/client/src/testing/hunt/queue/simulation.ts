@@ -16,7 +16,7 @@ export const QUEUE_NAME = 'mail';
 const TRACE_TAIL_LINES = 20;
 
 /** The invariants of `queue/SPEC.md`. */
-export type Invariant = `Q${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 14 | 15 | 16 | 17 | 18 | 19}`;
+export type Invariant = `Q${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12 | 14 | 15 | 16 | 17 | 18 | 19 | 20 | 21}`;
 
 /** The job that a trace line or a violation concerns. */
 export interface TraceSubject {

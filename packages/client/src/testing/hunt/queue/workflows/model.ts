@@ -1,83 +1,126 @@
-/** Random workflows, and what their handlers and clients have observed. Q14 to Q19 are invariants of `queue/SPEC.md`. */
+/** What the handlers and the client of one workflow have observed. Q14 to Q21 are invariants of `queue/SPEC.md`. */
 import { isDeepStrictEqual } from 'node:util';
+import type { Clock } from '../../../../support/clock.ts';
 import type { Invariant, Simulation, TraceSubject } from '../simulation.ts';
+import type { Action, Program } from './programs.ts';
 
-export type Action =
-  | { readonly type: 'step'; readonly ms: number; readonly isTransaction: boolean }
-  | { readonly type: 'sleep'; readonly ms: number }
-  | { readonly type: 'receive'; readonly timeoutMs: number | undefined }
-  | { readonly type: 'fanOut'; readonly children: readonly ModelFlow[] };
+/** What the workflows need from the search or the test that runs them. */
+export interface Harness extends Pick<Simulation, 'random' | 'log' | 'reportViolation'> {
+  /** The true time, which all timestamps of the model use. */
+  readonly clock: Clock;
+  /** How far the clock of any process may be from the true time. */
+  readonly maxSkewMs: number;
+  reach(point: CoveragePoint): void;
+}
 
-/** The actions of a stage start together and race. The next stage starts when all of them have ended. */
-export type Stage = readonly Action[];
+/** The situations that a search must reach. */
+export const COVERAGE_POINTS = [
+  'a name is received again',
+  'a received message is sent again',
+  'a message of a transaction is received',
+  'a message is received in a later round',
+  'a message stays unread after its deadline',
+  'a wait wins against a later one that has ended too',
+  'a wait ends while a step runs',
+  'StepFailed is caught',
+  'a step succeeds when its dead letter is retried',
+  'ChildFailed is caught',
+  'Cancelled is thrown at several calls',
+  'Cancelled is thrown at a step',
+  'Cancelled is thrown in a child',
+  'a cancelled child never starts',
+] as const;
+export type CoveragePoint = (typeof COVERAGE_POINTS)[number];
 
-/** A lost wake-up is not hidden by this timeout, because no run lasts that long. */
-const LONG_TIMEOUT_MS = 3_600_000;
+/** How a call has ended. A failed `fanOut` has its error's `results` as its value. */
+export interface Outcome {
+  readonly value?: unknown;
+  /** The code of a stored failure. */
+  readonly code?: string;
+}
+
+/** A handler makes a call, or gets the outcome of one. */
+export interface Observation {
+  readonly action: Action;
+  /** Missing for the call. */
+  readonly outcome?: Outcome;
+  /** When the first attempt has made the observation. */
+  readonly atMs: number;
+}
+
+export interface Message {
+  readonly name: string;
+  /** Unique within the workflow. It is also the message's id, if it has one. */
+  readonly value: string;
+  readonly hasId: boolean;
+  readonly isInTransaction: boolean;
+  readonly firstSentMs: number;
+  /** When `send` has first resolved with true, and otherwise infinite. */
+  acceptedMs: number;
+}
+
+/** One run of a step's function. */
+export interface StepRun {
+  readonly attempt: number;
+  readonly idempotencyKey: string | undefined;
+  /** What the function returns, which is unique. Missing if it throws. */
+  readonly value: string | undefined;
+}
 
 export class ModelFlow implements TraceSubject {
-  readonly serial: number;
+  readonly program: Program;
   readonly group: { readonly key: string } | null;
-  readonly stages: readonly Stage[];
-  readonly isInSecondQueue: boolean;
+  /** The longest sequence of observations that an attempt has made in each round. */
+  readonly rounds: Observation[][] = [];
+  readonly messages: Message[] = [];
   /** The id under which a handler has seen the job. */
   id: string | undefined;
-  /** The first value that a handler got under each name, including the winners of races. */
-  readonly decisions = new Map<string, unknown>();
-  /** The earliest wall-clock time at which any worker called each wait. */
-  readonly firstCallsMs = new Map<string, number>();
-  /** What `send` has answered for each message's value. */
-  readonly answers = new Map<string, { readonly name: string; readonly isAccepted: boolean }>();
-  mayBeCancelled = false;
+  /** How the handler has ended the job, and when it first did. */
+  ending: { readonly result: string | undefined; readonly atMs: number } | undefined;
+  /** When `get` has first shown that this child has left the store. */
+  goneMs = Infinity;
+  /** Whether the client has got the job's result. */
+  hasResult = false;
+  /** How far the job's history had got, at most, when its cancellation was stored. */
+  cancelledAt: { readonly round: number; readonly entryCount: number } | undefined;
+  /** Whether `cancel` with `running` was called. */
+  mayBeRemoved = false;
   mayHaveFailed = false;
-  readonly #simulation: Simulation;
+  /** Whether the handler has thrown the failure of a fatal step, which then succeeds. */
+  hasThrownFailure = false;
+  readonly #runs = new Map<Action, StepRun[]>();
+  readonly #harness: Harness;
 
-  /** Adds itself and its descendants to `flows`. */
-  constructor(simulation: Simulation, flows: ModelFlow[], depth: number) {
-    const { random } = simulation;
-    this.#simulation = simulation;
-    this.serial = flows.push(this) - 1;
-    // A child with the key of an ancestor would deadlock.
-    this.group = random.chance(0.25) ? { key: `depth ${depth}, team ${random.between(0, 1)}` } : null;
-    this.isInSecondQueue = depth > 0 && random.chance(0.5);
-    const createAction = (): Action => {
-      const type = random.pick<Action['type']>([
-        'step',
-        'sleep',
-        depth === 0 ? 'receive' : 'step',
-        depth < 2 ? 'fanOut' : 'sleep',
-      ]);
-      if (type === 'step') return { type, ms: random.pick([0, 20, 600]), isTransaction: random.chance(0.4) };
-      if (type === 'sleep') return { type, ms: random.pick([0, 300, 1_500]) };
-      if (type === 'receive') return { type, timeoutMs: random.pick([undefined, 500, 2_000, LONG_TIMEOUT_MS]) };
-      const length = random.between(0, 3 - depth);
-      return { type, children: Array.from({ length }, () => new ModelFlow(simulation, flows, depth + 1)) };
-    };
-    const createStage = (): Stage => Array.from({ length: random.pick([1, 1, 2, 3]) }, createAction);
-    this.stages = Array.from({ length: random.between(depth === 0 ? 1 : 0, 3 - depth) }, createStage);
+  constructor(harness: Harness, program: Program) {
+    this.#harness = harness;
+    this.program = program;
+    this.group = program.key === undefined ? null : { key: program.key };
   }
 
-  get messageNames(): string[] {
-    return this.stages.flatMap((stage, stageIndex) =>
-      stage.flatMap(({ type }, index) => (type === 'receive' ? toActionName(stageIndex, index) : [])),
-    );
+  get allRuns(): StepRun[] {
+    return [...this.#runs.values()].flat();
   }
 
-  /** What the handler returns. It is complete once the handler has run to its end. */
-  get result(): unknown {
-    return { serial: this.serial, messages: this.messageNames.map((name) => this.decisions.get(name) ?? null) };
+  /** Whether a step has started or a call has ended, so that the job must run to its end (Q15). */
+  get hasBegun(): boolean {
+    return this.allRuns.length > 0 || this.rounds.flat().some(({ outcome }) => outcome !== undefined);
   }
 
-  decide(name: string, value: unknown): void {
-    if (this.decisions.has(name)) this.expectEqual('Q14', `"${name}" in a replay`, value, this.decisions.get(name));
-    else this.decisions.set(name, value);
+  listRuns(step: Action): StepRun[] {
+    return this.#runs.getOrInsert(step, []);
   }
 
-  /** Call it when the job has completed, and all calls of `send` have been answered. */
-  checkMessages(): void {
-    for (const [value, { name, isAccepted }] of this.answers) {
-      const received = this.decisions.get(name);
-      if (isAccepted !== (received === value))
-        this.report('Q17', `received ${JSON.stringify(received)}, but send of "${value}" has answered ${isAccepted}`);
+  /** Records an attempt's observation number `index`. Each replay must make the same ones in the same order. */
+  observe(round: number, index: number, action: Action, outcome?: Outcome): void {
+    const observations = (this.rounds[round] ??= []);
+    const current = { action, ...(outcome && { outcome }), atMs: this.#harness.clock.wallMs() };
+    const first = observations[index];
+    if (first === undefined) {
+      observations.push(current);
+      this.log(`${describe(current)} in round ${round}`);
+    } else if (first.action !== action || !isDeepStrictEqual(first.outcome, outcome)) {
+      const invariant = first.action === action && first.outcome?.code !== outcome?.code ? 'Q20' : 'Q14';
+      this.report(invariant, `${describe(current)} in a replay, where it first ${describe(first)}`);
     }
   }
 
@@ -87,14 +130,16 @@ export class ModelFlow implements TraceSubject {
   }
 
   log(text: string): void {
-    this.#simulation.log(`workflow ${this.serial} ${text}`, this);
+    this.#harness.log(`workflow ${this.program.serial} ${text}`, this);
   }
 
   report(invariant: Invariant, problem: string): void {
-    this.#simulation.reportViolation(invariant, `The workflow ${this.serial} ${problem}.`, this);
+    this.#harness.reportViolation(invariant, `The workflow ${this.program.serial} ${problem}.`, this);
   }
 }
 
-export function toActionName(stageIndex: number, index: number): string {
-  return `${stageIndex}.${index}`;
+export function describe({ action, outcome }: Observation): string {
+  const call = `${action.type} "${action.name}"`;
+  if (outcome !== undefined) return `gets ${JSON.stringify(outcome)} from ${call}`;
+  return 'deadline' in action ? `calls ${call} with ${JSON.stringify(action.deadline)}` : `calls ${call}`;
 }
