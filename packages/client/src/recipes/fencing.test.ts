@@ -158,7 +158,7 @@ test('exactly one of two concurrent cancellations of a waiting job succeeds', as
 test('exactly one of two concurrent retries of a failed job succeeds', async () => {
   await healthyStore.queue('mail').add('letter', { id: 'job' });
   const workerController = new AbortController();
-  startWorker(healthyStore, failAttempt, { attempts: 1, signal: workerController.signal });
+  startWorker(healthyStore, failAttempt, { attempts: 1, signal: workerController.signal, onEnd: () => undefined });
   await waitUntil(isDrained);
   workerController.abort();
   await Promise.all(backgroundTasks);
