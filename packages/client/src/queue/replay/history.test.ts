@@ -323,3 +323,14 @@ test('a deadline that passes during a slow count of the children beats a child t
   slow.client.heal();
   expect(await queue.result('A')).toEqual(['late', null]);
 });
+
+test('large unread messages do not keep out the one for which the job waits (Q17)', async () => {
+  const { queue, work } = startQueues();
+  await queue.add(0, KEPT);
+  const handler: Handler = (job) => job.receive<string>('verdict').then((text) => text?.length);
+  await work(handler);
+  await queue.send('A', 'note', 'x'.repeat(60_000));
+  await queue.send('A', 'verdict', 'x'.repeat(10_000));
+  await work(handler);
+  expect(await queue.result('A')).toBe(10_000);
+});
