@@ -83,13 +83,15 @@ export class StepRunner {
     const { clock } = queue.context;
     const reporter = findObserver()?.observeStep(job.payload.id, name, idempotencyKey);
     const startedMs = clock.wallMs();
+    // This is read now, because the entry of a parallel step resets it.
+    const { failureCount } = this.#log;
     try {
       await inStepSpan(name, runAndStore);
       reporter?.onStored(findEntry(this.#log.workflow, { name })?.value);
     } catch (error) {
       reporter?.onFailed(errorText(error));
       // An abort says nothing about the step, and after a `FinalError` the step has succeeded.
-      if (this.#log.failureCount + 1 < attempts || signal.aborted || error instanceof FinalError) throw error;
+      if (failureCount + 1 < attempts || signal.aborted || error instanceof FinalError) throw error;
       const text = `The step "${name}" has failed for good: ${errorText(error)}`;
       const failure = { code: 'StepFailed', message: text.slice(0, MAX_FAILURE_LENGTH).toWellFormed() } as const;
       await this.#log.save(addEntry({ name, type: 'step', failure, startedMs, finishedMs: clock.wallMs() }));
