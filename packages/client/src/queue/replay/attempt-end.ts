@@ -1,6 +1,6 @@
 import type { Operation } from '../../store/operations.ts';
 import type { ClientError } from '../../support/error.ts';
-import type { Wait } from '../layout/workflows.ts';
+import type { CallName, Wait } from '../layout/workflows.ts';
 
 /** How an attempt has ended. The worker turns it into the job's ack. */
 export type AttemptEnd =
@@ -21,8 +21,8 @@ export interface FailedEnd {
   readonly error: unknown;
   /** Replaces the error's text in what is stored. */
   readonly explanation?: string | undefined;
-  /** The steps whose stored failure no further call has followed. Nothing depends on those, so `retry` runs them again. */
-  readonly unansweredSteps?: readonly string[] | undefined;
+  /** Stored failures that no further call has followed. Nothing depends on those, so `retry` makes their calls again. */
+  readonly forgottenCalls?: readonly CallName[] | undefined;
 }
 
 export interface Suspension {

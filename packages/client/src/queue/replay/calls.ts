@@ -22,7 +22,7 @@ const RACE_ADVICE =
 /** A call is open until the handler has got its entry, or an error. */
 export interface Call extends CallName {
   readonly type: CallType;
-  /** Whether it is certain that no earlier attempt has started the call. */
+  /** Whether it is certain that no earlier attempt has started the call, or has got further than it. */
   readonly isFresh: boolean;
   readonly result: PromiseWithResolvers<unknown>;
 }
@@ -68,13 +68,17 @@ export class Calls {
   /** The stored steps and waits, and the new ones that this attempt has called. */
   #knownCount: number;
   #isFresh: boolean;
-  #unansweredSteps: string[] = [];
+  /** False until the handler has the last entry of earlier attempts. Only a step that new code has added comes before that. */
+  #hasCaughtUp: boolean;
+  #hasGotCancellation = false;
+  #unanswered: HistoryEntry[] = [];
 
   /** `isRested` says that no earlier attempt can have left a step in progress. */
   constructor({ history, waits }: Workflow, isRested: boolean) {
     this.#replayedCount = history.length;
     this.#knownCount = history.length + waits.length;
     this.#isFresh = isRested;
+    this.#hasCaughtUp = history.length === 0;
   }
 
   get open(): Call[] {
@@ -85,9 +89,9 @@ export class Calls {
     return [...this.#last.values()].some(({ type }) => type !== 'step');
   }
 
-  /** The steps whose stored failure the handler has got since its last call. */
-  get unansweredSteps(): readonly string[] {
-    return this.#unansweredSteps;
+  /** Returns the stored failures with this code that the handler has got since its last call. */
+  listUnanswered(code: StoredFailure['code']): HistoryEntry[] {
+    return this.#unanswered.filter(({ failure }) => failure?.code === code);
   }
 
   hasCalled({ name, turn = 0 }: CallName): boolean {
@@ -99,18 +103,33 @@ export class Calls {
   add(workflow: Workflow, name: string, type: CallType, result: Call['result']): Call {
     const last = this.#last.get(name);
     this.#checkName(name, type, last);
-    const call = { name, type, turn: last && (last.turn ?? 0) + 1, isFresh: this.#isFresh, result };
+    const call = {
+      name,
+      type,
+      turn: last && (last.turn ?? 0) + 1,
+      isFresh: this.#isFresh && this.#hasCaughtUp,
+      result,
+    };
     const stored = findEntry(workflow, call) ?? findWait(workflow, call);
     if (stored?.type !== undefined && stored.type !== type)
       throw misuseError(`"${name}" began as ${stored.type}, and is now a ${type}. Use a new name.`);
+    if (findEntry(workflow, call) === undefined) this.checkCancellationReached(workflow);
     if (stored === undefined && type !== 'continue' && ++this.#knownCount > MAX_CALLS) {
       const problem = `A job may have at most ${MAX_CALLS} steps and waits, and "${name}" is one more`;
       throw finalMisuseError(`${problem}. Call job.continue before that, or add a job for each item.`);
     }
     this.#last.set(name, call);
     this.#open.set(name, call);
-    this.#unansweredSteps = [];
+    this.#unanswered = [];
     return call;
+  }
+
+  /** New code that passes by the calls which got `Cancelled` would go on as if nobody had cancelled the job (Q21). */
+  checkCancellationReached({ history }: Workflow): void {
+    const missed = this.#hasGotCancellation ? undefined : history.find(isCancelled);
+    if (missed === undefined) return;
+    const problem = `The job was cancelled at "${missed.name}", but its new code does something else before that call, or without it`;
+    throw finalMisuseError(`${problem}. Retry it with the earlier code, so that it can undo its steps, or discard it.`);
   }
 
   /** Ends a call with an error that is not in the history. */
@@ -125,7 +144,8 @@ export class Calls {
   }
 
   /** Settles the open call whose entry comes first in the history. Returns false if no open call has an entry. */
-  handOver({ history }: Workflow): boolean {
+  handOver(workflow: Workflow): boolean {
+    const { history } = workflow;
     const index = history.findIndex(({ name, turn }) => this.#open.has(name) && this.#open.get(name)?.turn === turn);
     const entry = history[index];
     if (entry === undefined) return false;
@@ -134,9 +154,13 @@ export class Calls {
     this.#open.delete(call.name);
     // No earlier attempt has seen this entry, so none has made the calls that follow it.
     this.#isFresh ||= index >= this.#replayedCount;
+    this.#hasCaughtUp ||= index === this.#replayedCount - 1;
     if (entry.failure === undefined) call.result.resolve(structuredClone(entry.value));
     else call.result.reject(toError(entry, entry.failure));
-    if (entry.failure?.code === 'StepFailed') this.#unansweredSteps.push(call.name);
+    if (entry.failure !== undefined) this.#unanswered.push(entry);
+    this.#hasGotCancellation ||= isCancelled(entry);
+    // A cancellation ends all blocked calls before any `catch` runs, so that the first one finds none of them open (Q21).
+    if (isCancelled(entry) && isCancelled(history[index + 1])) this.handOver(workflow);
     return true;
   }
 
@@ -153,9 +177,16 @@ export class Calls {
   }
 }
 
-function toError({ value }: HistoryEntry, { code, message, missingChildren }: StoredFailure): StoredFailureError {
+function isCancelled(entry: HistoryEntry | undefined): boolean {
+  return entry?.failure?.code === 'Cancelled';
+}
+
+function toError(
+  { type, value = [] }: HistoryEntry,
+  { code, message, missingChildren = [] }: StoredFailure,
+): StoredFailureError {
   const error = new StoredFailureError(code, 'unknown', message);
-  if (missingChildren === undefined) return error;
+  if (type !== 'fanOut') return error;
   const results: unknown[] = structuredClone(value as unknown[]);
   for (const index of missingChildren) results[index] = undefined;
   return Object.assign(error, { results });

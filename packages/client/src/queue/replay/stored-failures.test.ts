@@ -194,3 +194,115 @@ test('a cancellation causes no unhandled rejection in a deadline that the handle
   await work(handler);
   expect(await listKeys()).toEqual([]);
 });
+
+test('`retry` runs a step again whose failure the handler has wrapped in its own error (Q20)', async () => {
+  const { queue, work } = startQueues();
+  await queue.add(0, KEPT);
+  const charge = vi.fn(() => 'paid').mockImplementationOnce(fail);
+  const handler: Handler = (job) =>
+    job.step('charge', charge, { attempts: 1 }).catch((cause) => Promise.reject(new Error('no order', { cause })));
+  await work(handler);
+  await queue.retry('A');
+  await work(handler);
+  expect(await queue.result('A')).toBe('paid');
+});
+
+test('a cancellation that cuts a compensation short leaves a dead letter, whose `retry` finishes it (Q21)', async () => {
+  const { queue, work } = startQueues();
+  await queue.add(0, KEPT);
+  const handler: Handler = (job) =>
+    job
+      .step('hotel', () => queue.cancel('A', UNWIND).then(fail), { attempts: 1 })
+      .catch(() => job.step('release', () => 'released'));
+  await work(handler);
+  await expect(queue.result('A')).rejects.toThrow('at "release", after it had caught the failure of "hotel"');
+  await queue.retry('A');
+  await work(handler);
+  expect(await queue.result('A')).toBe('released');
+});
+
+test('a cancellation of the children that undo a failure leaves a dead letter, which adds no child again (Q21)', async () => {
+  const { queue, children, work } = startQueues();
+  await queue.add(0, KEPT);
+  const handler: Handler = (job) =>
+    job.step('hotel', fail, { attempts: 1 }).catch(() => job.fanOut('undo', [{ queue: children, value: 0 }]));
+  await work(handler);
+  await queue.cancel('A', UNWIND);
+  await work(handler);
+  await queue.retry('A');
+  await work(handler);
+  await expect(queue.result('A')).rejects.toThrow('finish their work yourself');
+});
+
+test.each(['before the history', 'before the fanOut'])(
+  'a cancellation undoes all steps and children although new code has a further step %s (Q21)',
+  async (place) => {
+    const { queue, children, work, listKeys } = startQueues();
+    await queue.add(0, { id: 'A' });
+    const release = vi.fn();
+    const createHandler =
+      (addedAt?: string): Handler =>
+      async (job) => {
+        if (addedAt === 'before the history') await job.step('audit', () => undefined);
+        await job.step('book', () => undefined);
+        try {
+          if (addedAt === 'before the fanOut') await job.step('audit', () => undefined);
+          await job.fanOut('pay', [{ queue: children, value: 0 }]);
+        } catch {
+          await job.step('release', release);
+        }
+      };
+    await work(createHandler());
+    await queue.cancel('A', UNWIND);
+    await work(createHandler(place));
+    expect([release.mock.calls.length, await listKeys()]).toEqual([1, []]);
+  },
+);
+
+test('the first `catch` of a cancellation finds no other call open, and a new fanOut has no results (Q21)', async () => {
+  const { queue, children, work } = startQueues();
+  await queue.add(null, KEPT);
+  const handler: Handler = async (job) => {
+    if (job.value !== null) return job.value;
+    await job.step('cancel', () => queue.cancel('A', UNWIND));
+    const waits = [job.fanOut('parts', [{ queue: children, value: 0 }]), job.receive('card')];
+    return Promise.all(waits).catch(({ results }) => job.continue(results));
+  };
+  await work(handler);
+  expect(await queue.result('A')).toEqual([]);
+});
+
+test('a cancelled job causes no writes during its backoff (Q21)', async () => {
+  const { queue, clock, store } = startQueues();
+  await queue.add(0, KEPT);
+  void queue.work((job) => job.step('hotel', () => queue.cancel('A', UNWIND).then(fail)), { retry: () => '1h' });
+  await clock.sleep(5 * SECOND);
+  const { revision } = await store.range({ prefix: 'none/' });
+  await clock.sleep(30 * SECOND);
+  expect((await store.range({ prefix: 'none/' })).revision - revision).toBeLessThan(3);
+});
+
+test.each([
+  ['goes on to another step', true],
+  ['returns', false],
+])('new code that no longer makes the cancelled call is refused if it %s (Q21)', async (_, ships) => {
+  const { queue, work } = startQueues();
+  await queue.add(0, KEPT);
+  const first: Handler = (job) => job.sleep('cool-off', '1d').catch(() => job.receive('refunded'));
+  await work(first);
+  await queue.cancel('A', UNWIND);
+  await work(first);
+  await queue.send('A', 'refunded', true);
+  const ship = vi.fn();
+  await work(async (job) => (ships ? job.step('ship', ship) : job.receive('refunded').then(() => 'shipped')));
+  await expect(queue.result('A')).rejects.toThrow('The job was cancelled at "cool-off"');
+  expect(ship).not.toHaveBeenCalled();
+});
+
+test('parallel steps that fail at different times each run as often as their `attempts` say (Q20)', async () => {
+  const { queue, clock, work } = startQueues();
+  await queue.add(0, KEPT);
+  const steps = [10, 100, 200].map((ms) => vi.fn(() => clock.sleep(ms).then(fail)));
+  await work((job) => Promise.allSettled(steps.map((run, i) => job.step(`${i}`, run, { attempts: 3 }))), RETRYING);
+  expect(steps.map((run) => run.mock.calls.length)).toEqual([3, 3, 3]);
+});

@@ -159,7 +159,7 @@ export class AttemptRunner<T> {
     }
   }
 
-  #handleFailure(job: ClaimedJob, { error, explanation, unansweredSteps }: FailedEnd): Outcome {
+  #handleFailure(job: ClaimedJob, { error, explanation, forgottenCalls }: FailedEnd): Outcome {
     const attempt = (job.entry.attempt ?? 0) + 1;
     assertInvariant(attempt <= this.#maxAttempts, 'Q3: a job starts no more often than it may');
     const text = explanation ?? errorText(error);
@@ -167,7 +167,7 @@ export class AttemptRunner<T> {
     const waitMs = mayRetry ? this.#retryDelayMs(error, attempt) : null;
     if (waitMs === null) {
       const failure = { attempts: countAttempts(job.entry) + 1, error: text, details: errorDetails(error) };
-      return this.#deadLetter(job, failure, unansweredSteps);
+      return this.#deadLetter(job, failure, forgottenCalls);
     }
     const nextEntry = { ...withSortKey(job.entry, this.#queue.sortKeys.create(waitMs)), attempt };
     return {
@@ -200,11 +200,11 @@ export class AttemptRunner<T> {
   #deadLetter(
     { payload, storedPayload, entry }: ClaimedJob,
     cause: Omit<Failure, 'failedMs'>,
-    forgottenSteps?: readonly string[],
+    forgottenCalls?: FailedEnd['forgottenCalls'],
   ): Outcome {
     const failure = { ...cause, failedMs: this.#queue.context.clock.wallMs() };
     const payloadBytes = entry.bytes ?? storedPayload.bytes.length;
-    const target = { type: 'deadLetter', id: payload.id, forgottenSteps } as const;
+    const target = { type: 'deadLetter', id: payload.id, forgottenCalls } as const;
     const error = shorten(failure.error);
     // The members' limit was lowered since the add. The job waits without attempts until its dead letter fits.
     const park = (): Outcome => {

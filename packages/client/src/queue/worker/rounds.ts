@@ -31,6 +31,7 @@ import {
 import { releaseSlot, type WakeUp } from '../layout/groups.ts';
 import { findAddOrder, type Payload, parsePayload } from '../layout/payloads.ts';
 import { chunk, compare, isUnchanged, packOperations, readAtomically, when } from '../layout/transactions.ts';
+import type { CallName } from '../layout/workflows.ts';
 import { Admission, type AdmittedJob, type GroupAdmission } from '../maintenance/admission.ts';
 import { reportDeadLetter } from '../waits/endings.ts';
 import type { Candidate } from './ready-index.ts';
@@ -79,7 +80,7 @@ export type Outcome = (
       readonly type: 'deadLetter';
       readonly id: string;
       readonly failure: Failure;
-      readonly forgottenSteps?: readonly string[] | undefined;
+      readonly forgottenCalls?: readonly CallName[] | undefined;
     }
 ) & {
   /** Returns a smaller outcome, for members that reject this one as too large. */
@@ -266,7 +267,7 @@ export class RoundWriter {
     const results = await readAtomically(context, signal, reads);
     const usedKeys = new Set<string>();
     const conditions: Condition[] = [];
-    const operations = deadLetters.flatMap(({ id, claim, failure, forgottenSteps, skipsParent }, index) => {
+    const operations = deadLetters.flatMap(({ id, claim, failure, forgottenCalls, skipsParent }, index) => {
       const stored = results[2 * index + 1]?.entries[0];
       if (stored === undefined) return [];
       const name = deadLetterKey(keys, id);
@@ -280,7 +281,7 @@ export class RoundWriter {
       return [
         put(
           isFirst ? name : `${name}#${sortKeys.nextSuffix()}`,
-          formatDeadLetter({ ...payload, addOrder }, failure, forgottenSteps),
+          formatDeadLetter({ ...payload, addOrder }, failure, forgottenCalls),
         ),
         ...(skipsParent ? [] : reportDeadLetter(this.#scope, payload)),
       ];
