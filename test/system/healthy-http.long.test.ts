@@ -48,7 +48,8 @@ const CLIENTS = {
 };
 
 const on = isTransient;
-const inService = (options) => (send) => service('api', { timeout: '5m', fetch: send, ...options() }).fetch;
+const inService = (options) => (send) =>
+  service('api', { timeout: '5m', fetch: send, fetchAddsUser: false, ...options() }).fetch;
 const inPipeline = (policies) => (send) => {
   const api = pipeline('api', ...policies());
   return (url, init) => api.run(({ signal }) => send(url, { signal }), init);
@@ -244,7 +245,7 @@ test('a cached response has a stream as its body, even if its class keeps bytes 
   }
   const statuses = [200, 200, 503];
   const send = async () => new PlainResponse(Readable.from([Buffer.from('a')]), { status: statuses.shift() });
-  const api = service('api', { fetch: send, retry: null, perCall: [staleCache()] });
+  const api = service('api', { fetch: send, fetchAddsUser: false, retry: null, perCall: [staleCache()] });
   while (statuses.length > 0) {
     const { status, body } = await api.fetch('http://api/', { key: 'a' });
     expect([status, await body.toArray()]).toEqual([200, [Buffer.from('a')]]);

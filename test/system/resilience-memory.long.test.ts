@@ -9,7 +9,12 @@ test.each<[string, AnyPolicy]>([
   ['staleCache', staleCache()],
 ])('calls through %s leave no listener on a signal that never aborts', async (_, policy) => {
   const { signal } = new AbortController();
-  const users = service('users', { timeout: '1h', fetch: async () => new Response('ann'), perCall: [policy] });
+  const users = service('users', {
+    timeout: '1h',
+    fetch: async () => new Response('ann'),
+    fetchAddsUser: false,
+    perCall: [policy],
+  });
   const call = async (key: string) =>
     ((await users.fetch('http://users/', { signal, key } as never)) as Response).text();
   for (const key of ['a', 'b', 'c']) await call(key);

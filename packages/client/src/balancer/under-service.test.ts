@@ -1,4 +1,4 @@
-import { breaker, rateLimit, service } from '@polder/resilience';
+import { breaker, coalesce, rateLimit, service } from '@polder/resilience';
 import { VirtualPlatform } from '@polder/resilience/testing';
 import { describe, expect, test } from 'vitest';
 import { balancer } from './index.ts';
@@ -82,4 +82,11 @@ test('instances that recover from a common outage share the calls', async () => 
   while (clock.now() < 16_000) await call({}, 40);
   const shares = Object.values(Object.groupBy(hosts.slice(-100), String)).map(({ length }) => length);
   expect(Math.max(...shares)).toBeLessThan(40);
+});
+
+test("a service shares responses through a balancer only if that has no fetch of the user's own", () => {
+  const share = (options) => () =>
+    service('api', { fetch: balancer(['127.0.0.1:1'], options).fetch, perCall: [coalesce()] });
+  expect(share({})).not.toThrow();
+  expect(share({ fetch: async () => new Response() })).toThrow('fetchAddsUser');
 });

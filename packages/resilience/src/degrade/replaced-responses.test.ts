@@ -194,7 +194,13 @@ describe('a stale cache', () => {
     const failure = createResponse();
     const replies = [failure.response, new Response('old')];
     const fetch = async () => replies.pop() as Response;
-    const shop = service('shop', { runtime, fetch, retry: null, perCall: [staleCache({ runtime })] });
+    const shop = service('shop', {
+      runtime,
+      fetch,
+      fetchAddsUser: false,
+      retry: null,
+      perCall: [staleCache({ runtime })],
+    });
     for (const each of ['a', key]) {
       await shop.fetch('http://shop/', { key: each });
       await clock.advance(1);

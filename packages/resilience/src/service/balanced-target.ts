@@ -8,6 +8,8 @@ export const BALANCED_TARGET: unique symbol = Symbol.for('polder.balancedTarget'
 export interface BalancedTarget {
   /** The balancer's own retries, for a service without a retry policy. */
   readonly retryOptions: RetryOptions;
+  /** False if the balancer has a `fetch` of the user's own. */
+  readonly usesGlobalFetch: boolean;
   begin(input: string | URL | Request, init: RequestInit): BalancedRequest;
 }
 

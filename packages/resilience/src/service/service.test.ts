@@ -293,6 +293,7 @@ describe('a failed HTTP response', () => {
     const users = service('users', {
       runtime,
       fetch: async () => new Response('ann', { status: responses.shift() ?? 503 }),
+      fetchAddsUser: false,
       retry: null,
       perCall: [staleCache({ runtime })],
     });
