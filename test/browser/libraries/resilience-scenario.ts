@@ -30,7 +30,12 @@ export function simulateFleetSamples(): string {
 }
 
 export async function runInPage(): Promise<PageReport> {
-  const usersPipeline = pipeline('users', timeout('5s'), retry({ on: isTransient, baseDelay: 10 }), bulkhead(5));
+  const usersPipeline = pipeline(
+    'users',
+    timeout('5s'),
+    retry({ on: isTransient, idempotent: true, baseDelay: 10 }),
+    bulkhead(5),
+  );
   let attempts = 0;
   const response = await usersPipeline.run((context) => {
     attempts = context.attempt;

@@ -68,10 +68,27 @@ describe('a retry policy', () => {
     expect([...errorMessages].every((text) => /Operation failed|retry budget/.test(text))).toBe(true);
   });
 
+  test.each([
+    [{}, 1],
+    [{ 'retry-after': '1' }, 4],
+  ])(
+    'sends work that is not declared idempotent after a returned 503 with the headers %j %i times',
+    async (headers, count) => {
+      const clock = new VirtualPlatform();
+      let sentCount = 0;
+      const post = () => new Response(`${++sentCount}`, { status: 503, headers });
+      track(retry({ runtime: clock.runtime, on: isTransient }).run(post));
+      await clock.advance(60_000);
+      expect(sentCount).toBe(count);
+    },
+  );
+
   test('retries when the `on` predicate matches the returned value', async () => {
     const clock = new VirtualPlatform();
     const responses = [{ status: 503 }, { status: 429 }, { status: 200 }];
-    const call = track(retry({ runtime: clock.runtime, on: isTransient }).run(() => responses.shift()));
+    const call = track(
+      retry({ runtime: clock.runtime, on: isTransient, idempotent: true }).run(() => responses.shift()),
+    );
     await clock.advance(10_000);
     expect(call).toMatchObject({ state: 'ok', value: { status: 200 } });
   });
@@ -80,7 +97,9 @@ describe('a retry policy', () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const emptyBudget = retryBudget({ burst: 0, ratio: 0 });
-    const result = await retry({ runtime, on: isTransient, budget: emptyBudget }).run(() => ({ status: 503 }));
+    const result = await retry({ runtime, on: isTransient, idempotent: true, budget: emptyBudget }).run(() => ({
+      status: 503,
+    }));
     expect(result).toEqual({ status: 503 });
   });
 
@@ -126,7 +145,11 @@ test('nested policies do not multiply retries, even if every call throws the sam
 test('an inner retry policy resets its count when the outer policy retries the call', async () => {
   const clock = new VirtualPlatform();
   const { runtime } = clock;
-  const policy = pipeline('users', retry({ runtime, on: isTransient }), retry({ runtime, maxRetries: 1 }));
+  const policy = pipeline(
+    'users',
+    retry({ runtime, on: isTransient, idempotent: true }),
+    retry({ runtime, maxRetries: 1 }),
+  );
   const results = [genericError, () => 503, genericError, () => 200];
   const call = track(
     policy.run(() => {
@@ -162,7 +185,7 @@ describe('a response that is discarded before a retry releases its connection', 
   ])('releases every response from %s except the one returned to the caller', async (_, respond, expected) => {
     const clock = new VirtualPlatform();
     const released: string[] = [];
-    const policy = retry({ runtime: clock.runtime, on: isTransient, maxRetries: 1 });
+    const policy = retry({ runtime: clock.runtime, on: isTransient, idempotent: true, maxRetries: 1 });
     const call = track(policy.run(() => respond(released)));
     await clock.advance(10_000);
     expect(call.state).toBe('ok');
