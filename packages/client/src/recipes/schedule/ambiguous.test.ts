@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { cronTimetable } from './cron.ts';
+import { cronTimetable, findStoredDueMs } from './cron.ts';
 
 test.each(['0 12 * * ? *', '0 12 ? * * *', '*/5 8-17 ? * 2 *', '? 12 * * *'])(
   'the pattern %s is refused',
@@ -21,5 +21,5 @@ test.each(['utc', 'GMT', 'CET', 'EST', 'EST5EDT', 'GB', 'Japan', 'Etc/GMT+5'])('
 });
 
 test('a stored definition that is refused now still tells when it was due', () => {
-  expect(cronTimetable('0 9 * * *').findFormerDueMs?.('0 12 * * ? * UTC', 0)).toBe(12 * 60_000);
+  expect(findStoredDueMs('0 12 * * ? * UTC', 0)).toBe(12 * 60_000);
 });

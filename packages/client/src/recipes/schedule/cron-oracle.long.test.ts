@@ -88,6 +88,7 @@ test('the due times of random patterns in random zones match a minute-by-minute 
     for (const { text, matches } of patterns) {
       let maxLocalMs = minutes[0]?.localMs ?? 0;
       const dueMinutes = minutes.filter(({ localMs }) => {
+        if (text.split(' ')[1] === '*') return matches(new Date(localMs));
         let isDue = false;
         for (; maxLocalMs < localMs; maxLocalMs += MINUTE) isDue ||= matches(new Date(maxLocalMs + MINUTE));
         return isDue;

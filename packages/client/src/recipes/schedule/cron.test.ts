@@ -87,19 +87,20 @@ test.each<ScheduleTimes>([
 
 test.each<[ScheduleTimes, ScheduleTimes, string[]]>([
   [{ cron: '0 8 * * *' }, { cron: '0 8,20 * * *' }, ['01-01T08:00:00']],
-  [{ cron: '0 8,9,10,11 * * *' }, { cron: '30 7 * * *' }, []],
-  [{ cron: '0 8,10,11 * * *' }, { cron: '0 9,10,11 * * *' }, ['01-01T10:00:00']],
-  [{ cron: '0 8 * * *' }, { cron: '0 9 * * *' }, []],
+  [{ cron: '0 8,9,10,11 * * *' }, { cron: '30 7 * * *' }, ['01-01T08:00:00']],
+  [{ cron: '0 8,10,11 * * *' }, { cron: '0 9,10,11 * * *' }, ['01-01T08:00:00']],
+  [{ cron: '0 8 * * *' }, { cron: '0 9 * * *' }, ['01-01T08:00:00']],
+  [{ cron: '0 20 * * *' }, { cron: '0 9 * * *' }, []],
   [{ cron: '0 8 * * *' }, { cron: '0 9 * * *', timeZone: 'Europe/Amsterdam' }, ['01-01T08:00:00']],
-  [{ cron: '0 9 * * *' }, { cron: '0 9 * * *', timeZone: 'Europe/Amsterdam' }, []],
+  [{ cron: '0 9 * * *' }, { cron: '0 9 * * *', timeZone: 'Europe/Amsterdam' }, ['01-01T09:00:00']],
   [{ cron: '@hourly', timeZone: 'Asia/Tokyo' }, { cron: '0 * * * *' }, ['01-01T08:00:00']],
   [{ cron: '0 0 8 * * * 2029' }, { cron: '0 8 * * *' }, []],
   [{ every: '1h' }, { cron: '0 8 * * *' }, ['01-01T08:00:00']],
-  [{ every: '1h' }, { cron: '0 20 * * *' }, []],
-  [{ every: '1h' }, { every: '4h' }, ['01-01T11:00:00']],
-  [{ cron: '0 8 * * *' }, { every: '4h' }, ['01-01T11:00:00']],
-  // The comparison gives up, and keeps the earliest missed run.
-  [{ cron: '0-58/2 * 8 * * *' }, { cron: '1-59/2 * 8 * * *' }, ['01-01T08:00:01']],
+  [{ every: '1h' }, { cron: '0 20 * * *' }, ['01-01T08:00:00']],
+  [{ every: '1h' }, { every: '4h' }, ['01-01T08:00:00']],
+  [{ cron: '0 8 * * *' }, { every: '4h' }, ['01-01T08:00:00']],
+  [{ cron: '0 8 * * *' }, { every: '7d' }, ['01-01T08:00:00']],
+  [{ every: '7d' }, { every: '4h' }, ['01-01T11:00:00']],
 ])('a change from %j to %j during an outage catches up on %j', async (oldTimes, newTimes, expected) => {
   const { start, dueTimes } = scheduleAt('2030-01-01T07:00Z', newTimes);
   const oldProcess = start(0, oldTimes);

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { START_WALL_MS } from '../../testing/virtual-clock.ts';
 import { startVirtualStore } from '../../testing/virtual-store.ts';
 
 const MINUTE = 60_000;
@@ -28,7 +29,7 @@ function startSchedules() {
     await done;
   };
   const getGaps = () => dueTimesMs.slice(1).map((dueMs, index) => (dueMs - Number(dueTimesMs[index])) / MINUTE);
-  return { clock, runFor, getGaps, errors };
+  return { clock, runFor, getGaps, errors, dueTimesMs };
 }
 
 test.each(MINUTELY)('%o runs each tick of an outage, in order and with its own time', async (times) => {
@@ -59,12 +60,11 @@ test('an interval that replaces a pattern makes up for the time since the last r
   expect(getGaps()).toEqual([1, 1, 1, 1, 1, 1, 1]);
 });
 
-test('overdue ticks that a changed pattern lacks are reported', async () => {
-  const { clock, runFor, errors } = startSchedules();
+test('each overdue tick of a former pattern runs, and the new pattern applies from the change on', async () => {
+  const { clock, runFor, errors, dueTimesMs } = startSchedules();
   await runFor(2.5 * MINUTE, { cron: '* * * * *' });
-  await runFor(0.1 * MINUTE, { cron: '10 * * * * *' });
-  expect(errors).toEqual([]);
-  await clock.sleep(5 * MINUTE);
-  await runFor(MINUTE, { cron: '30 * * * * *' });
-  expect(errors).toMatchObject([{ code: 'Conflict', message: expect.stringContaining('were skipped') }]);
+  await clock.sleep(3 * MINUTE);
+  await runFor(1.4 * MINUTE, { cron: '15 * * * * *' });
+  const minutes = dueTimesMs.map((ms) => (ms - START_WALL_MS) / MINUTE);
+  expect([minutes, errors]).toEqual([[1, 2, 3, 4, 5, 6.25], []]);
 });

@@ -25,7 +25,7 @@ test.each([
   ['Antarctica/Troll', '2030-10-26'],
   ['Pacific/Apia', '2011-12-29'],
   ['Asia/Kathmandu', '2030-01-01'],
-])('%s from %s: a run is due once the local clock first reaches or passes a matching time', (timeZone, day) => {
+])('%s from %s: a named hour is due once, and any hour whenever the local clock shows it', (timeZone, day) => {
   const format = new Intl.DateTimeFormat('sv', { timeZone, dateStyle: 'short', timeStyle: 'short' });
   const startMs = Date.parse(day);
   const instants = Array.from({ length: 3 * 96 }, (_, step) => startMs + step * STEP_MS);
@@ -33,6 +33,8 @@ test.each([
   for (const [pattern, matches] of PATTERNS) {
     let maxLocalMs = localTimes[0] ?? 0;
     const dueTimes = instants.filter((_, index) => {
+      const local = new Date(localTimes[index] ?? 0);
+      if (pattern.split(' ')[1] === '*') return matches(local.getUTCHours(), local.getUTCMinutes());
       let isDue = false;
       while (maxLocalMs < (localTimes[index] ?? 0)) {
         maxLocalMs += STEP_MS;

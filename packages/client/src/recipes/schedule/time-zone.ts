@@ -43,6 +43,21 @@ export class TimeZone {
     return localMs - oldOffsetMs < atMs ? localMs - oldOffsetMs : Math.max(atMs, localMs - newOffsetMs);
   }
 
+  /**
+   * Returns the first instant after `instantMs` at which clocks show a matching local time. So a time that clocks repeat
+   * matches twice, and one that they skip does not match. `findNextLocal` returns the first match after a local time.
+   */
+  findNextMatch(instantMs: number, findNextLocal: (localMs: number) => number): number {
+    for (let fromMs = instantMs; ;) {
+      const offsetMs = this.#offsetAt(fromMs + 1);
+      const matchMs = findNextLocal(fromMs + offsetMs) - offsetMs;
+      const { atMs, newOffsetMs } = this.#findTransition(fromMs + 1, Math.min(matchMs, fromMs + WINDOW_MS));
+      if (newOffsetMs !== offsetMs) fromMs = atMs - 1;
+      else if (matchMs <= fromMs + WINDOW_MS || !Number.isFinite(matchMs)) return matchMs;
+      else fromMs = matchMs - WINDOW_MS;
+    }
+  }
+
   #findTransition(fromMs: number, toMs: number): Transition {
     const [oldOffsetMs, newOffsetMs] = [this.#offsetAt(fromMs), this.#offsetAt(toMs)];
     let [beforeMs, atMs] = [Math.floor(fromMs), Math.floor(toMs)];
