@@ -64,13 +64,9 @@ export class AttemptRunner<T> {
   readonly needsQuarantine = ({ attempt = 0, crashes = 0 }: JobEntry): boolean =>
     crashes > 0 && attempt === this.#maxAttempts - 1;
 
-  /**
-   * Whether the claim itself may record the job as started. That is unsafe if jobs get only one attempt: after a worker
-   * crash, the job would be dead-lettered even if it never started (Q3 in SPEC.md). Suspect jobs, which a worker
-   * held when it died, are an exception: they are never prefetched, so they start as soon as they are claimed.
-   */
-  mayRecordStartWithClaim({ isSuspect }: JobEntry): boolean {
-    return this.#maxAttempts > 1 || isSuspect === true;
+  /** A job with one attempt starts only after its claim has recorded that, so it cannot be prefetched (Q3 in SPEC.md). */
+  get mayPrefetch(): boolean {
+    return this.#maxAttempts > 1;
   }
 
   abortCancelled(): void {
@@ -100,7 +96,7 @@ export class AttemptRunner<T> {
     if (workflow?.lateCallError !== undefined)
       return this.#refuse(job, misuseError(workflow.lateCallError), workflow.lateCallError);
     if ((job.entry.attempt ?? 0) >= this.#maxAttempts) {
-      const text = describeExhaustion(job);
+      const text = describeExhaustion(job, this.#maxAttempts);
       return this.#refuse(job, text, text);
     }
     const isRested = isUnstarted || hasRested(claimedJob.entry);
@@ -234,8 +230,10 @@ function shorten(error: string): string {
 }
 
 /** Describes a job that was claimed without any attempt left. */
-function describeExhaustion({ entry: { crashes = 0 }, error }: ClaimedJob): string {
+function describeExhaustion({ entry: { crashes = 0 }, error }: ClaimedJob, maxAttempts: number): string {
   if (crashes === 0 && error !== undefined) return error;
+  if (crashes === 1 && maxAttempts === 1)
+    return 'The job stalled, because its worker was lost, and it has only one attempt. It may not have started, or it may have finished. Check its effect before you retry it.';
   const stalls = `The job stalled ${crashes} times, because its worker was lost. Perhaps the job crashes the process, or blocks its event loop.`;
   return error === undefined ? stalls : `${stalls} An earlier attempt failed with: ${error}`;
 }

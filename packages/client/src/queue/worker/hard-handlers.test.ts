@@ -65,3 +65,23 @@ test('an error that exceeds the request limit is shortened, and the worker conti
   await clock.sleep(20_000);
   expect((await queue.failed()).map(({ error }) => error.length)).toEqual([100, 100]);
 });
+
+test('with one attempt, a killed worker makes no job start twice, and its jobs say that they may not have started (Q3)', async () => {
+  const { clock, store, connect } = startVirtualStore();
+  const queue = store.queue<number>('mail');
+  await queue.addAll(Array.from({ length: 200 }, (_, value) => ({ value })));
+  const starts: number[] = [];
+  const doomed = connect();
+  doomed.client.minLatencyMs = 2;
+  const options = { attempts: 1, concurrency: 4, onEnd: () => undefined };
+  const send = ({ value }: { value: number }) =>
+    doomed.client.isKilled ? new Promise(() => undefined) : starts.push(value) === 100 && doomed.client.kill();
+  void doomed.store.queue<number>('mail').work(send, options);
+  await clock.sleep(30_000);
+  void queue.work(({ value }) => starts.push(value), options);
+  await clock.sleep(30_000);
+  const failed = await queue.failed();
+  expect(starts).toHaveLength(new Set(starts).size);
+  expect(new Set([...starts, ...failed.map(({ value }) => value)]).size).toBe(200);
+  expect(failed[0]?.error).toContain('may not have started');
+});

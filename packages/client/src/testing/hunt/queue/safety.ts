@@ -72,7 +72,11 @@ export class SafetyChecker {
   checkDeadLetter(job: ModelJob): void {
     if (job.attempts.some(({ isFinal }) => isFinal)) return;
     this.#checkCharges(job, job.forgivenAttempts + this.#simulation.settings.attempts);
-    if (job.attempts.length === 0 && this.#model.findLostRegistrations().length < 2) {
+    if (
+      job.attempts.length === 0 &&
+      this.#simulation.settings.attempts > 1 &&
+      this.#model.findLostRegistrations().length < 2
+    ) {
       this.#reportViolation('Q3', job, 'has failed without having run, although at most one worker was lost');
     }
   }
