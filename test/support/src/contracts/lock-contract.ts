@@ -163,6 +163,17 @@ export function lockContract(start: StartFixture): void {
     await expect(a.lock('index')).rejects.toMatchObject({ code: 'Closed', outcome: 'notApplied' });
   });
 
+  it("a waiter's token is a revision at which it holds the lock, as in etcd's tools", async (context) => {
+    const store = await context.open();
+    const first = await store.lock('index');
+    const second = store.lock('index');
+    await context.waitUntil(async () => (await store.range({ prefix: 'index/' })).entries.length === 2);
+    const { revision: revisionOfFirst } = await store.get('index');
+    await first.release();
+    const { token, held } = await second;
+    expect([token > revisionOfFirst, (await store.txn([held], [])).succeeded]).toEqual([true, true]);
+  });
+
   it('uses the same key layout as `etcdctl lock`', async (context) => {
     const store = await context.open();
     const lock = await store.lock('index');

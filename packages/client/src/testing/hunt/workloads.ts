@@ -1,6 +1,6 @@
 /** Workloads that exercise every recipe (lock, election, etc.), and check what the clients and the store observed. */
 
-import { del, put } from '../../store/operations.ts';
+import { comparisonsOf, del, put } from '../../store/operations.ts';
 import type { Change, Entry, LockHandle, Store } from '../../store/types.ts';
 import { ClientError } from '../../support/error.ts';
 import type { Client, World } from './world.ts';
@@ -35,7 +35,8 @@ class ExclusionChecker {
 
   /** Simulates work without checking the abort signal, as many programs do, and then makes a fenced write. */
   async holdAndWrite(ownership: LockHandle, { store, clock }: Client): Promise<void> {
-    const { revokedTokens } = this.#world;
+    // A lock's token may be later than the create revision of its key, which `held` compares.
+    const isRevoked = ({ held }: LockHandle) => this.#world.revokedKeys.has(comparisonsOf(held)[0]?.value as number);
     if (ownership.signal.aborted) {
       this.#world.violate(
         'Valid lease',
@@ -43,7 +44,7 @@ class ExclusionChecker {
       );
     }
     for (const other of this.#holders) {
-      if (other.signal.aborted || revokedTokens.has(other.token) || revokedTokens.has(ownership.token)) continue;
+      if (other.signal.aborted || isRevoked(other) || isRevoked(ownership)) continue;
       this.#world.violate(
         'One holder',
         `${this.#name}: ${ownership.token} is the holder, but ${other.token} also acts as the holder`,

@@ -44,10 +44,10 @@ export class World {
   readonly clock: HostClock;
   readonly clients: readonly Client[];
   /**
-   * The fencing tokens (creation revisions) of keys whose lease an operator has revoked. Their owners notice this only
+   * The create revisions of keys whose lease an operator has revoked. Their owners notice this only
    * after a delay.
    */
-  readonly revokedTokens = new Set<number>();
+  readonly revokedKeys = new Set<number>();
   readonly #environment: Environment;
   readonly #server: VirtualServer;
   readonly #listeners: ((change: Change) => void)[] = [];
@@ -169,7 +169,7 @@ export class World {
     const victim = leasedEntries[Math.floor(this.randomBelow(leasedEntries.length))];
     if (victim === undefined) return;
     for (const { lease, createRevision } of leasedEntries)
-      if (lease === victim.lease) this.revokedTokens.add(createRevision);
+      if (lease === victim.lease) this.revokedKeys.add(createRevision);
     this.#server.execute({ type: 'leaseRevoke', id: victim.lease });
   }
 
