@@ -163,3 +163,22 @@ test('a program may give a queue a name of its own, which moves no job', async (
   await queue.add(1);
   expect([queue.name, (await store.queue('a').waiting()).length]).toEqual(['label', 1]);
 });
+
+test('a job refuses an instance that would arrive empty, and takes one with public fields, with toJSON or without members', async () => {
+  class Money {
+    #cents = 250;
+    get cents() {
+      return this.#cents;
+    }
+  }
+  class Price extends Money {}
+  class Order extends Money {
+    item = 'book';
+  }
+  class Marker {}
+  const queue = startVirtualStore().store.queue('refunds');
+  await expect(queue.add({ amount: [new Price()] })).rejects.toThrow('value.amount.0 is an instance of Price');
+  const converted = Object.assign(new Money(), { toJSON: () => 250 });
+  const { id } = await queue.add([new Order(), converted, new Marker()]);
+  expect((await queue.get(id))?.value).toEqual([{ item: 'book' }, 250, {}]);
+});

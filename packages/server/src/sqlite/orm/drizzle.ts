@@ -185,7 +185,7 @@ function withAttempts<Tables extends Schema, Args extends unknown[], Result>(
     const attempt = new Attempt(sql);
     const tx = new DrizzleTransaction(attempt, settings);
     // A run that is repeated may have changed its arguments.
-    const copyArgs = (): Args => (args.length === 0 ? args : (decodeValue(encodeValue(args)) as Args));
+    const copyArgs = (): Args => (args.length === 0 ? args : (decodeValue(encodeValue(args, 'arguments')) as Args));
     return (await attempt.run(() => run(tx, ...copyArgs()), types.isAsyncFunction(run))) as Awaited<Result>;
   };
 }

@@ -136,7 +136,7 @@ export function settleSkippedCall({ proposedRuns, settle }: PendingCall): void {
 
 function encodeArguments(values: readonly unknown[]): Uint8Array {
   try {
-    return encodeValue(values);
+    return encodeValue(values, 'arguments');
   } catch (cause) {
     const message = `The arguments cannot be copied: ${(cause as Error).message} Nothing was changed. Pass only data.`;
     throw new OperationError('InvalidCommand', 'notApplied', message, { cause });

@@ -145,7 +145,7 @@ export class TransactionRunner {
 
 function copyResult(result: unknown): unknown {
   if (result === undefined) return result;
-  const bytes = encodeValue(result);
+  const bytes = encodeValue(result, 'result');
   if (bytes.length <= MAX_RESULT_BYTES) return decodeValue(bytes);
   const problem = `The transaction's result has ${bytes.length} bytes, and at most 64 MiB are allowed. Nothing was changed`;
   throw new OperationError('ResultTooLarge', 'notApplied', `${problem}. Read large results with db.read or db.query.`);

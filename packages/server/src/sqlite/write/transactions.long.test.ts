@@ -218,6 +218,14 @@ it('rejects an argument or result whose state would be lost in serialization, an
   for (const value of [url, { links: [url] }, new Map([[1, url]]), new URLSearchParams('a=1')]) {
     await expect(echo(value)).rejects.toMatchObject({ code: 'InvalidCommand', outcome: 'notApplied' });
   }
+  class Order {
+    dueMs = 1;
+    get isOverdue() {
+      return this.dueMs < 2;
+    }
+  }
+  await expect(echo({ orders: [new Order()] })).rejects.toThrow(/instance of Order/);
+  expect(await db.transaction('order', () => new Order())()).toEqual({ dueMs: 1 });
   await expect(db.transaction('link', () => url)()).rejects.toThrow(/instance of URL/);
   const data: unknown[] = [{}, [], new Date(0), new Map(), new Set([1n]), Uint8Array.of(1), /a/];
   data.push(data);
