@@ -33,14 +33,14 @@ function observe(source, calls) {
 }
 
 /** Starts three web processes, and returns a browser. Each of its requests names the function that handles it. */
-async function startSite(options = {}) {
+async function startSite(options = {}, middleware = [saveFirst]) {
   const calls = [];
   const handlers = [];
   const urls = [];
   for (let index = 0; index < 3; index++) {
     const store = new RegisterStore(observe(cluster.client('m1').registers, calls));
     const defaults = { secret: 's', resave: false, saveUninitialized: false, cookie: { maxAge: 30 * MINUTE } };
-    const app = express().use(session({ store, ...defaults, ...options }), saveFirst);
+    const app = express().use(session({ store, ...defaults, ...options }), ...middleware);
     app.use(async (request, response) => {
       response.json((await handlers[request.headers['x-handler']](request.session, request, response)) ?? null);
     });
@@ -110,7 +110,7 @@ function isSerializable(state, requests, final) {
 }
 
 // On a failure, fast-check prints the seed.
-test('the answers and the stored session are those of the acknowledged requests in some order', async () => {
+test('the answers and the stored session are those of the acknowledged requests in some order (WS1, WS2)', async () => {
   const site = await startSite();
   const request = fc.record({
     name: fc.constantFrom(...Object.keys(PROGRAMS)),
@@ -266,3 +266,18 @@ test('overlapping requests may set the same cookie deadline again, but not diffe
   expect(await site.show()).toMatchObject({ slow: true, fast: true });
   expect((await site.overlap(assign('late'), assign('extended', deadlineMs + MINUTE))).status).toBe(409);
 });
+
+test.each(['POST', 'GET'])(
+  'without saveFirst, a refused save of a %s answers 409, and is not repeated (WS3, WS4)',
+  async (method) => {
+    const site = await startSite({}, []);
+    await site.send((session) => (session.cart = ['first']));
+    const add = (item) => (session) => (session.cart = [...session.cart, item]);
+    const addSlowly = vi.fn(add('slow'));
+    expect(await site.overlap(addSlowly, add('fast'), { method })).toMatchObject({ status: 409, body: 'Conflict' });
+    expect([(await site.send((session) => session.cart)).body, addSlowly.mock.calls.length]).toEqual([
+      ['first', 'fast'],
+      1,
+    ]);
+  },
+);
