@@ -14,13 +14,26 @@ test('a policy refuses an option that it does not know, and accepts a context in
   expect(await retry().run((context) => retry().run(() => 1, context))).toBe(1);
 });
 
-test('a lock warns once of a ttl that looks like seconds, and its timeout names the unit', async () => {
+test("a ttl, olderThan and keepResult need a unit, and a lock's timeout names its own", async () => {
   const cluster = await startCluster({ members: 1 });
   onTestFinished(() => cluster.close());
   const store = cluster.client('m1');
-  const warnings = collectWarnings();
-  for (const ttl of ['500ms', 60_000, 60, 60]) await (await store.lock('a', { ttl })).release();
-  expect(warnings).toEqual([expect.stringMatching(/60 ms.*"60s"/)]);
+  const queue = store.queue('a');
+  const calls = [
+    (ttl) => store.lease({ ttl }),
+    (ttl) => store.lock('b', { ttl }).then((held) => held.release()),
+    (ttl) => store.registers.write('a', 'b', { ttl }),
+    (ttl) => cluster.members[0].registers.write('a', 'b', { ttl }),
+    (ttl) => queue.work(() => undefined, { ttl, signal: AbortSignal.abort() }),
+    (keepResult) => queue.add(1, { keepResult }),
+    (olderThan) => queue.discardAll({ olderThan }),
+  ];
+  for (const call of calls) {
+    for (const duration of [3_600, Temporal.Duration.from({ months: 1 })])
+      await expect(Promise.try(call, duration)).rejects.toThrow('Use a unit');
+    for (const duration of ['1h', Temporal.Duration.from({ hours: 1 })]) await call(duration);
+  }
+  expect((await store.registers.read('a')).entry?.ttlMs).toBeGreaterThan(3_000_000);
   const lock = await store.lock('a');
   await expect(store.lock('a', { timeout: 5 })).rejects.toThrow('after 5 ms');
   await lock.release();

@@ -81,10 +81,18 @@ describe('under a partition', () => {
 
   test('eventual writes succeed on both sides, and converge afterwards', async () => {
     const { minority, majority, network } = await partitionRegisters();
-    await Promise.all([minority.write('key', 'left', PATIENT), majority.write('key', 'right', PATIENT)]);
+    const options = { level: 'eventual', ...PATIENT } as const;
+    await Promise.all([minority.write('key', 'left', options), majority.write('key', 'right', options)]);
     expect([await read(minority), await read(majority)]).toEqual(['left', 'right']);
     network.heal();
     await expect.poll(async () => `${await read(minority)} ${await read(majority)}`).toMatch(/^(left|right) \1$/);
+  });
+
+  test('a write or deletion that names no level succeeds only on the side of the majority', async () => {
+    const { minority, majority } = await partitionRegisters();
+    await majority.write('key', 'right', PATIENT);
+    for (const change of [() => minority.write('key', 'left', IMPATIENT), () => minority.delete('other', IMPATIENT)])
+      await expect(change()).rejects.toMatchObject({ outcome: 'unknown' });
   });
 
   test('weak writes succeed on both sides, and reach the members of their side', async () => {

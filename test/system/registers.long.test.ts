@@ -75,7 +75,7 @@ describe('store.registers', () => {
     for (const options of [
       { consistency: 'strong' },
       { level: 'safe' },
-      { level: 'strong', ttl: 1 },
+      { level: 'strong', ttl: '1s' },
       { ttl: 0 },
       { copies: 2 },
     ])

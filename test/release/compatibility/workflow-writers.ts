@@ -28,14 +28,14 @@ const ORDERS: Readonly<Record<string, AddOptions>> = {
   'overdue sleep': {},
   'long sleep': {},
   'no timeout': {},
-  'open timeout': { keepResult: FAR_MS },
+  'open timeout': { keepResult: `${FAR_MS}ms` },
   'overdue timeout': {},
   'timely message': {},
   'overdue race': {},
   'open race': {},
   'decided race': {},
   'unread message': {},
-  parent: { keepResult: FAR_MS },
+  parent: { keepResult: `${FAR_MS}ms` },
   'joined parent': {},
   keyed: { key: 'ann' },
   follower: { key: 'ann' },
@@ -43,8 +43,8 @@ const ORDERS: Readonly<Record<string, AddOptions>> = {
   'dormant wait': {},
   retrying: {},
   'dead letter': {},
-  'kept result': { keepResult: FAR_MS },
-  'expired result': { keepResult: NEAR_MS },
+  'kept result': { keepResult: `${FAR_MS}ms` },
+  'expired result': { keepResult: `${NEAR_MS}ms` },
 };
 
 async function startEmptyStore(directory: string): Promise<RemoteStore> {
@@ -93,7 +93,7 @@ export async function writeWorkflows(directory: string): Promise<ExpectedWorkflo
 
   // From here on `orders` has no worker, so nothing wakes `timely message` and `joined parent`.
   assert(await orders.send('timely message', 'answer', 'in time'));
-  await orders.add('not begun', { id: 'not begun', keepResult: FAR_MS });
+  await orders.add('not begun', { id: 'not begun', keepResult: `${FAR_MS}ms` });
   await runAttempts(parts, handler, 4);
   const children = [...(await parts.waiting()), ...(await parts.failed())];
   const childIds = Object.fromEntries(children.map(({ value, id }) => [value, id]));
@@ -124,7 +124,7 @@ export async function writeWorkflows(directory: string): Promise<ExpectedWorkflo
 export async function writeJobPatience(directory: string): Promise<StoreSetup> {
   const store = await startEmptyStore(directory);
   const { orders } = openQueues(store);
-  await orders.add('patient', { id: 'patient', keepResult: FAR_MS });
+  await orders.add('patient', { id: 'patient', keepResult: `${FAR_MS}ms` });
   const handler = async (job: Job<string>) => {
     const answer = job.receive('answer');
     await sleep(500);

@@ -23,7 +23,7 @@ const MAX_TIMEOUT_MS = 600_000;
 
 interface RegisterOptions extends ClusterFlags {
   readonly member?: string;
-  readonly level: string;
+  readonly level?: string;
   readonly degradeTo?: string;
   readonly tokenFile?: string;
   readonly tag?: string;
@@ -61,13 +61,18 @@ export function addRegisterCommands(program: Command, terminal: Terminal): void 
     .description('write a key to the leaderless register store')
     .option('--tag <tag>', 'idempotency key, for retrying a strong write whose outcome is unknown')
     .option('--ttl <duration>', 'let the value expire after this time, such as 30s', parseTtl)
-    .option('--copies <n>', 'wait until this many members, or a "majority", hold the value', parseCopies)
+    .option(
+      '--copies <n>',
+      'wait until this many members, or a "majority", hold the value (default: majority, or 1 with --level)',
+      parseCopies,
+    )
     .option('--siblings', 'add a concurrent value to a key with siblings enabled')
     .option(
       '--context-file <file>',
       'with --siblings: replace the values that "polder read" saw when it saved this file',
     )
-    .action(async (key: string, value: string, options: RegisterOptions) => {
+    .action(async (key: string, value: string, flags: RegisterOptions) => {
+      const options = withDefaultCopies(flags);
       const { tag, ttl: ttlMs, copies } = options;
       const send = await createSender(options);
       const response = await send('write', { key, value, tag, ttlMs, copies, ...readContext(options) });
@@ -94,8 +99,13 @@ function addOperatorCommands(registers: Command, terminal: Terminal): void {
   withExitCodes(addReadOrWriteCommand(registers, 'delete <key>'), WRITE_EXIT_CODES)
     .description('delete a register, and print how many were deleted')
     .option('--prefix', 'delete all registers whose key begins with <key>')
-    .option('--copies <n>', 'wait until this many members, or a "majority", hold each deletion', parseCopies)
-    .action(async (key: string, options: RegisterOptions & { prefix?: boolean }) => {
+    .option(
+      '--copies <n>',
+      'wait until this many members, or a "majority", hold each deletion (default: majority, or 1 with --level)',
+      parseCopies,
+    )
+    .action(async (key: string, flags: RegisterOptions & { prefix?: boolean }) => {
+      const options = withDefaultCopies(flags);
       const { copies } = options;
       const send = await createSender(options);
       let deleted = 0;
@@ -123,6 +133,11 @@ function addOperatorCommands(registers: Command, terminal: Terminal): void {
     });
 }
 
+// Until 0.12: members of 0.10.0 would acknowledge a write without a level from one disk.
+function withDefaultCopies<Options extends RegisterOptions>(options: Options): Options {
+  return (options.level ?? options.copies) === undefined ? { ...options, copies: 'majority' } : options;
+}
+
 function parseTtl(text: string): number {
   const ttlMs = Math.ceil(parseDuration(text));
   if (ttlMs > 0) return ttlMs;
@@ -135,7 +150,7 @@ function parseCopies(text: string): number | 'majority' {
 
 function addReadOrWriteCommand(program: Command, nameAndArguments: string): Command {
   return clusterCommand(program, nameAndArguments)
-    .addOption(new Option('--level <level>', 'consistency level').choices(LEVELS).default('eventual'))
+    .addOption(new Option('--level <level>', 'consistency level (default: eventual)').choices(LEVELS))
     .addOption(
       new Option(
         '--degrade-to <level>',

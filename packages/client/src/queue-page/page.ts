@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { InspectedJob, QueueControl, QueueCounts } from '../queue/control/control.ts';
-import type { BasicStore, Duration, FailedChild } from '../store/types.ts';
+import type { BasicStore, FailedChild } from '../store/types.ts';
 import { ClientError, misuseError } from '../support/error.ts';
 import { checkFunction, checkOptions, requireType } from '../support/options.ts';
 import { Catalogue } from './catalogue.ts';
@@ -77,7 +77,7 @@ const BUTTON_ACTIONS: Readonly<Record<ButtonAction, Action>> = {
   'discard-all': (queue) => queue.discardAll(),
   // A missing `age` parameter is passed as the empty string, which `discardAll` rejects. Passing `undefined` would
   // discard all failed jobs.
-  expire: (queue, getParameter) => queue.discardAll({ olderThan: getParameter('age') as Duration }),
+  expire: (queue, getParameter) => queue.discardAll({ olderThan: getParameter('age') }),
   pause: (queue) => queue.pause().then(() => true),
   resume: (queue) => queue.resume().then(() => true),
 };

@@ -1,13 +1,13 @@
 import { bytes } from '../store/operations.ts';
 import { findObserver } from '../store/simulator.ts';
 import type { LockHandle, Store } from '../store/types.ts';
-import { toTtlMs } from '../support/duration.ts';
+import { withUnitToMs } from '../support/duration.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
 import { watchStates } from './follow.ts';
 import { checkName } from './shared/arguments.ts';
 import { asLongRunning, type RecipeContext, trackPendingWork } from './shared/context.ts';
-import { DEFAULT_TTL_MS } from './shared/leases.ts';
+import { DEFAULT_TTL } from './shared/leases.ts';
 import { type RangeState } from './shared/list-and-watch.ts';
 import { type AcquireOptions, acquire, isDirectChild, type Ownership } from './shared/waiter.ts';
 
@@ -23,9 +23,9 @@ export async function lead(
   checkName(name, 'An election');
   checkFunction(work, 'The second argument of lead');
   checkOptions('lead', options, ['signal', 'ttl', 'value']);
-  const { ttl = DEFAULT_TTL_MS, value = '', signal } = options;
+  const { ttl = DEFAULT_TTL, value = '', signal } = options;
   bytes(value); // Throws if the value is invalid.
-  await campaign(context, name, work, { value, signal, ttlMs: toTtlMs(ttl, 'lead') });
+  await campaign(context, name, work, { value, signal, ttlMs: withUnitToMs(ttl, 'The option ttl of lead') });
 }
 
 interface CampaignOptions extends Pick<AcquireOptions, 'ttlMs' | 'value' | 'allowsUnleasedKeys'> {

@@ -1,11 +1,11 @@
 import type { LockHandle, Store } from '../store/types.ts';
 import { withDeadline } from '../support/deadline.ts';
-import { toMilliseconds, toTtlMs } from '../support/duration.ts';
+import { toMilliseconds, withUnitToMs } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
 import { TRY_ONCE_TIMEOUT_MS } from '../support/timing.ts';
 import { checkName } from './shared/arguments.ts';
 import { type RecipeContext } from './shared/context.ts';
-import { DEFAULT_TTL_MS } from './shared/leases.ts';
+import { DEFAULT_TTL } from './shared/leases.ts';
 import { acquire, acquireTimeoutError, formatHolders } from './shared/waiter.ts';
 
 /** Implements `Store.lock`. */
@@ -16,8 +16,8 @@ export async function lock(
 ): Promise<LockHandle> {
   checkName(name, 'A lock');
   checkOptions('lock', options, ['signal', 'timeout', 'ttl', 'holders']);
-  const { ttl = DEFAULT_TTL_MS, timeout, signal, holders = 1 } = options;
-  const ttlMs = toTtlMs(ttl, 'lock');
+  const { ttl = DEFAULT_TTL, timeout, signal, holders = 1 } = options;
+  const ttlMs = withUnitToMs(ttl, 'The option ttl of lock');
   const timeoutMs = timeout === undefined ? null : toMilliseconds(timeout, 'The option timeout of lock');
   const isTryOnly = timeoutMs === 0;
   const limits = {

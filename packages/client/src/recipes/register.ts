@@ -2,14 +2,14 @@ import { key, put } from '../store/operations.ts';
 import { findObserver } from '../store/simulator.ts';
 import type { Entry, GetResult, Lease, Registration, Store } from '../store/types.ts';
 import { abortError, unlessAborted, withDeadline } from '../support/deadline.ts';
-import { toMilliseconds, toTtlMs } from '../support/duration.ts';
+import { toMilliseconds, withUnitToMs } from '../support/duration.ts';
 import { ClientError, misuseError } from '../support/error.ts';
 import { checkOptions, refuseOptions } from '../support/options.ts';
 import { makePrintable } from '../support/printing.ts';
 import { SERVICES_PREFIX } from './follow.ts';
 import { checkName, toJson } from './shared/arguments.ts';
 import { asLongRunning, type RecipeContext, retryUntilAnswered, trackPendingWork } from './shared/context.ts';
-import { closeLease, DEFAULT_TTL_MS, grantLease } from './shared/leases.ts';
+import { closeLease, DEFAULT_TTL, grantLease } from './shared/leases.ts';
 import { listAndWatch, type RangeState, singleKeySpan, waitForDeletion } from './shared/list-and-watch.ts';
 import { WakeUpSignal } from './shared/wake-up-signal.ts';
 
@@ -28,7 +28,7 @@ export async function register(
   checkName(service, 'A service');
   checkName(id, `An instance of ${service}`);
   checkOptions('register', options, ['signal', 'timeout', 'ttl']);
-  const ttlMs = toTtlMs(options.ttl ?? DEFAULT_TTL_MS, 'register');
+  const ttlMs = withUnitToMs(options.ttl ?? DEFAULT_TTL, 'The option ttl of register');
   const timeoutMs = toMilliseconds(options.timeout ?? ttlMs + EXPIRY_GRACE_MS, 'The option timeout of register');
   const registration = new ServiceRegistration(context, `${SERVICES_PREFIX}${service}/${id}`, toJson(value), ttlMs);
   const limits = { signal: options.signal, timeoutMs, createTimeoutError: () => registration.timeoutError(timeoutMs) };

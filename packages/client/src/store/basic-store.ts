@@ -1,6 +1,6 @@
 /** Implements the primitives of a store on top of any transport. */
 import { yieldToEventLoop } from '../support/clock.ts';
-import { toTtlMs } from '../support/duration.ts';
+import { withUnitToMs } from '../support/duration.ts';
 import { ClientError } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
 import type { RequestLimits } from '../support/request-limits.ts';
@@ -197,7 +197,7 @@ export class TransportStore implements BasicStore {
   async lease(options: Parameters<BasicStore['lease']>[0]): Promise<Lease> {
     checkOptions('lease', options, ['ttl', 'keepAlive']);
     const { keepAlive = true } = options;
-    const ttlSeconds = Math.max(1, Math.ceil(toTtlMs(options.ttl, 'lease') / 1_000));
+    const ttlSeconds = Math.max(1, Math.ceil(withUnitToMs(options.ttl, 'The option ttl of lease') / 1_000));
     return this.#transport.lease({ ttlSeconds, keepAlive });
   }
 

@@ -1,4 +1,5 @@
-import type { Bytes, Duration, Entry, RequestOptions } from './types.ts';
+import type { DurationWithUnit } from '../support/duration.ts';
+import type { Bytes, Entry, RequestOptions } from './types.ts';
 
 export type ConsistencyLevel = 'weak' | 'eventual' | 'causal' | 'strong';
 
@@ -14,8 +15,8 @@ export interface RegisterReadOptions extends RequestOptions {
 
 export interface RegisterWriteOptions extends RegisterReadOptions {
   /** The value expires this long after the write. Strong writes cannot expire. Default: never. */
-  readonly ttl?: Duration | undefined;
-  /** How many members must hold an eventual or causal write before it is acknowledged. Default: 1. */
+  readonly ttl?: DurationWithUnit | undefined;
+  /** How many members must hold an eventual or causal write before it is acknowledged. Default: a majority, or 1 if `level` is given. */
   readonly copies?: number | 'majority' | undefined;
 }
 

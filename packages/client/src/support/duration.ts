@@ -1,6 +1,7 @@
-import { parseDuration } from '@polder/resilience/duration/internal';
+import { type DurationWithUnit, parseDuration, parseDurationWithUnit } from '@polder/resilience/duration/internal';
 import { describeType, misuseError } from './error.ts';
-import { warnOnce } from './warnings.ts';
+
+export type { DurationWithUnit };
 
 /** '5s', '200ms', or milliseconds. */
 export type Duration = number | string;
@@ -27,13 +28,13 @@ export function toMilliseconds(duration: Duration, subject: string): number {
 /** Servers count a lease's TTL in whole seconds. */
 export const MIN_TTL_MS = 1_000;
 
-/** Converts the TTL of a lease to milliseconds. Warns once if a bare number was probably meant as seconds. */
-export function toTtlMs(ttl: Duration, functionName: string): number {
-  const subject = `The option ttl of ${functionName}`;
-  const ms = toMilliseconds(ttl, subject);
-  if (typeof ttl === 'number' && ms < MIN_TTL_MS) {
-    const message = `${subject} is ${ms} ms, which is less than any lease lasts. For seconds, write "${ms}s".`;
-    warnOnce('TtlTooShort', functionName, message);
-  }
-  return ms;
+/** Like `toMilliseconds`, for an option in which a bare number could be meant as seconds. */
+export function withUnitToMs(duration: DurationWithUnit, subject: string): number {
+  const ms = parseDurationWithUnit(duration);
+  if (ms >= 0) return ms;
+  const value = typeof duration === 'object' ? describeType(duration) : `"${duration}"`;
+  const example = typeof duration === 'number' ? `"${duration}s" or "${duration}ms"` : '"1h30m"';
+  throw misuseError(
+    `${subject} is ${value}. Use a unit, as in ${example}, or a Temporal.Duration without months and years.`,
+  );
 }

@@ -19,3 +19,24 @@ export function parseDuration(text: string): number {
   } while (componentPattern.lastIndex < text.length);
   return totalMs <= Number.MAX_SAFE_INTEGER ? totalMs : Number.NaN;
 }
+
+/**
+ * The duration of an option for which other products count seconds, such as `ttl`. It is a string with a unit, 0, or a
+ * `Temporal.Duration`, which is recognized by its tag, so that a program needs no types for `Temporal`.
+ */
+export type DurationWithUnit = string | 0 | { readonly [Symbol.toStringTag]: 'Temporal.Duration' };
+
+interface TemporalDuration extends Readonly<Record<'years' | 'months' | 'weeks' | 'days' | 'sign', number>> {
+  with(fields: object): TemporalDuration;
+  total(unit: string): number;
+}
+
+/** Returns milliseconds, or NaN for any other number, and for months and years, which have no fixed length. */
+export function parseDurationWithUnit(duration: unknown): number {
+  if (duration === 0) return 0;
+  if (Object.prototype.toString.call(duration) !== '[object Temporal.Duration]')
+    return parseDuration(duration as string);
+  const { years, months, weeks, days, sign } = duration as TemporalDuration;
+  if (years !== 0 || months !== 0 || sign < 0) return Number.NaN;
+  return (duration as TemporalDuration).with({ weeks: 0, days: days + 7 * weeks }).total('milliseconds');
+}

@@ -96,7 +96,7 @@ export function clusterContract(name: string, start: () => Promise<ProcessCluste
 
     it('a lease survives leader failures, and ends when the client closes it', async () => {
       await using store = await connectTo(cluster);
-      const lease = await store.lease({ ttl: LEASE_TTL_MS });
+      const lease = await store.lease({ ttl: `${LEASE_TTL_MS}ms` });
       await store.put('leased', '', { ...LONG_TIMEOUT, lease });
       for (const [, injectFault] of FAULTS) {
         const leader = await cluster.leader();

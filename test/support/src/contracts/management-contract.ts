@@ -196,7 +196,7 @@ function largeBulkContract(it: Test): void {
     const queue = store.queue('mail');
     expect(await queue.get('legacy')).toMatchObject({ state: 'failed', value: 1, error: 'no', failedMs: undefined });
     for (const count of [1, 0]) expect(await queue.discardAll({ olderThan: '2d' })).toBe(count);
-    for (const count of [1, 0]) expect(await queue.retryAll({ olderThan: HOUR })).toBe(count);
+    for (const count of [1, 0]) expect(await queue.retryAll({ olderThan: '1h' })).toBe(count);
     expect((await queue.failed()).map(({ id }) => id)).toEqual(['legacy', 'now']);
     expect(await queue.retryAll()).toBe(2);
     expect(await drain(context, store)).toEqual(['day', 'now', 1]);
@@ -462,7 +462,7 @@ function argumentContract(it: Test): void {
       '1d',
       { older: '1d' },
       { signal: true },
-      ...['', '1 day', -1, Number.NaN, null].map((olderThan) => ({ olderThan })),
+      ...['', '1 day', 30, -1, Number.NaN, null].map((olderThan) => ({ olderThan })),
     ];
     const calls = [
       ...['', undefined, 7].map((id) => () => queue.get(id as never)),

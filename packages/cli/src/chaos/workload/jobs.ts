@@ -188,7 +188,7 @@ class Service {
       signal,
       concurrency: CONCURRENCY,
       attempts: MAX_ATTEMPTS,
-      ttl: TTL_MS,
+      ttl: `${TTL_MS}ms`,
       retry: () => RETRY_DELAY_MS,
     };
     const stopProbes = new AbortController();
@@ -220,7 +220,7 @@ class Service {
     const { ending: faultsEnded, record } = this.#process;
     while (!faultsEnded.aborted) {
       try {
-        await using lock = await this.#store.lock(LOCK, { ttl: TTL_MS, signal: faultsEnded });
+        await using lock = await this.#store.lock(LOCK, { ttl: `${TTL_MS}ms`, signal: faultsEnded });
         await this.#holdAndRecord({ what: 'the lock' }, lock, Math.random() * MAX_HOLD_MS);
         const { succeeded, revision } = await this.#store.txn([lock.held], [put(LOCKED_KEY, String(lock.token))]);
         record(succeeded ? 'ok' : 'fail', 'write', { token: lock.token, revision } satisfies WriteRecord);

@@ -3,7 +3,7 @@
 import { del, get, getWithLimits, type Operation } from '../../store/operations.ts';
 import type { BulkOptions, Entry } from '../../store/types.ts';
 import { abortError } from '../../support/deadline.ts';
-import { toMilliseconds } from '../../support/duration.ts';
+import { withUnitToMs } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
 import type { CallScope } from '../call-scope.ts';
 import { buildDeadLetterReads, deadLetterKey, type FailedJob, parseDeadLetter } from '../layout/dead-letters.ts';
@@ -91,7 +91,7 @@ export class FailedJobs {
     const cutoffMs =
       olderThan === undefined
         ? null
-        : clock.wallMs() - toMilliseconds(olderThan, `The option olderThan of ${methodName}`);
+        : clock.wallMs() - withUnitToMs(olderThan, `The option olderThan of ${methodName}`);
     const isOldEnough = (stored: Entry): boolean =>
       cutoffMs === null || (this.#parse(stored).failedMs ?? Number.POSITIVE_INFINITY) <= cutoffMs;
     if (signal?.aborted) throw abortError(signal);

@@ -133,8 +133,8 @@ test.each([
 
 test.each([
   [START_WALL_MS, /timestamp\. Pass a Date/],
-  [Temporal.Duration.from({ months: 1 }), /no fixed length/],
-  [Temporal.Duration.from({ hours: -1 }), /invalid duration/],
+  [Temporal.Duration.from({ months: 1 }), /without months and years/],
+  [Temporal.Duration.from({ hours: -1 }), /Use a unit/],
   [Temporal.PlainDate.from('2030-01-01') as never, /invalid duration/],
 ])('a new wait refuses %s, but a stored one keeps its deadline', async (time, error) => {
   const { queue, work } = startQueues();

@@ -37,7 +37,7 @@ test.each(SEEDS)('each handler sees what the contract says (Q14 to Q21; seed %i)
     const { client, store: workerStore } = connect();
     client.maxLatencyMs = random.pick([0, 5, 40]);
     const controller = new AbortController();
-    const options = { signal: controller.signal, concurrency: random.pick([4, 16]), ttl: 2 * SECOND };
+    const options = { signal: controller.signal, concurrency: random.pick([4, 16]), ttl: '2s' };
     const stopped = workload.work({ store: workerStore, clock: client.clock }, options);
     return { client, stop: () => (controller.abort(), stopped) };
   };

@@ -4,9 +4,9 @@
  */
 
 import { type RecipeContext, trackPendingWork } from '../../recipes/shared/context.ts';
-import { DEFAULT_TTL_MS } from '../../recipes/shared/leases.ts';
+import { DEFAULT_TTL } from '../../recipes/shared/leases.ts';
 import type { Job, WorkOptions } from '../../store/types.ts';
-import { toTtlMs } from '../../support/duration.ts';
+import { withUnitToMs } from '../../support/duration.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { Semaphore } from '../../support/semaphore.ts';
 import type { QueueScope } from '../call-scope.ts';
@@ -48,9 +48,9 @@ export class Worker<T> {
 
   constructor(queue: QueueBinding, handler: (job: Job<T>) => unknown, options: WorkOptions<T>) {
     const { context, keys } = queue;
-    const { signal, concurrency = 1, ttl = DEFAULT_TTL_MS } = options;
+    const { signal, concurrency = 1, ttl = DEFAULT_TTL } = options;
     this.#queue = queue;
-    this.#ttlMs = toTtlMs(ttl, 'work');
+    this.#ttlMs = withUnitToMs(ttl, 'The option ttl of work');
     this.#attemptRunner = new AttemptRunner(queue, handler, options);
     this.#stopController = new LinkedController(context.closeSignal, signal);
     const monitor = new EventLoopMonitor(context.clock, keys.name, this.#ttlMs);

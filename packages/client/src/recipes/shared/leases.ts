@@ -6,7 +6,7 @@ import { unlessAborted } from '../../support/deadline.ts';
 import { MIN_TTL_MS } from '../../support/duration.ts';
 import { type RecipeContext, retryUntilAnswered, trackPendingWork } from './context.ts';
 
-export const DEFAULT_TTL_MS = 10_000;
+export const DEFAULT_TTL = '10s';
 
 /**
  * The maximum number of background attempts to revoke a lease. After that, the lease is left to expire. An attempt
@@ -23,7 +23,7 @@ interface LeaseOptions {
 /** Grants a lease, with retries. If the grant succeeds after `signal` was aborted, the lease is revoked. */
 export function grantLease(context: RecipeContext, { signal, ttlMs, keepAlive = true }: LeaseOptions): Promise<Lease> {
   return retryUntilAnswered(context, signal, async () => {
-    const lease = context.store.lease({ ttl: Math.max(MIN_TTL_MS, ttlMs), keepAlive });
+    const lease = context.store.lease({ ttl: `${Math.max(MIN_TTL_MS, ttlMs)}ms`, keepAlive });
     try {
       return await unlessAborted(lease, signal);
     } catch (error) {

@@ -7,7 +7,7 @@
 import { key, put } from '../../store/operations.ts';
 import type { BasicStore, Change, Entry, GetResult, Lease, LockHandle, Store } from '../../store/types.ts';
 import { checkedSignal } from '../../support/checked-signal.ts';
-import { toMilliseconds } from '../../support/duration.ts';
+import { withUnitToMs } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
 import type { VirtualProcess } from '../virtual-server.ts';
 import type { BugInjection } from './world.ts';
@@ -164,7 +164,7 @@ async function acquireNaively(
   name: string,
   canAcquire: AcquireCondition,
 ): Promise<LockHandle> {
-  const lease = await retryUntilAnswered(() => basicStore.lease({ ttl: TTL_MS }));
+  const lease = await retryUntilAnswered(() => basicStore.lease({ ttl: `${TTL_MS}ms` }));
   const ownKey = `${name}/${lease.id.toString(16)}`;
   await basicStore.txn([key(ownKey).isAbsent()], [put(ownKey, '', { lease })]).catch(() => undefined);
   const { entry } = await retryUntilAnswered(() => basicStore.get(ownKey));
@@ -198,7 +198,7 @@ async function leaseTimedFromResponse(
   if (options.keepAlive === false) return store.lease(options);
   const lease = await store.lease({ ...options, keepAlive: false });
   const { clock } = process;
-  const ttlMs = toMilliseconds(options.ttl, 'ttl');
+  const ttlMs = withUnitToMs(options.ttl, 'ttl');
   const controller = new AbortController();
   let confirmedMs = clock.monotonicMs();
   const checkExpiry = (): void => {

@@ -147,7 +147,7 @@ function parseBody(json: string): Fields {
 
 function parseOptions(fields: Fields): object {
   const { level, degradeTo, timeoutMs, maxWaitMs, token, tag, limit, cursor, context, ttlMs, copies } = fields;
-  const knownOptions = { level, degradeTo, timeoutMs, maxWaitMs, tag, limit, cursor, ttl: ttlMs, copies };
+  const knownOptions = { level, degradeTo, timeoutMs, maxWaitMs, tag, limit, cursor, ttlMs, copies };
   const options = Object.fromEntries(Object.entries(knownOptions).filter(([, value]) => value !== undefined));
   return { ...options, ...decodeBase64Field('token', token), ...decodeBase64Field('context', context) };
 }

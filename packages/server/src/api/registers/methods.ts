@@ -66,8 +66,8 @@ export function registersMethods(registers: RegistersClient | null, store: Store
       WriteRequest,
       WriteResponse,
       async ({ key, value, terms, tag, context, ttlMs, copies }, call) => {
-        const ttl = ttlMs === undefined ? undefined : Number(ttlMs);
-        const options = toOptions(terms, call, { tag, context, ttl, copies: copiesFromWire(copies) });
+        const expiry = ttlMs === undefined ? {} : { ttlMs: Number(ttlMs) };
+        const options = toOptions(terms, call, { tag, context, ...expiry, copies: copiesFromWire(copies) });
         const usesSiblings = context !== undefined;
         return writeResultToWire(
           await (usesSiblings

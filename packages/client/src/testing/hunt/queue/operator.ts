@@ -143,7 +143,7 @@ export class Operator {
         Object.assign(job, { mayBeReordered: true, mayHaveResetAttempts: true, isPending: true });
       else Object.assign(job, { mayHaveFreedId: true, removed: 'yes' });
     }
-    const count = await observer.queue[call]({ olderThan });
+    const count = await observer.queue[call]({ olderThan: olderThan === undefined ? undefined : `${olderThan}ms` });
     if (count !== jobs.length)
       simulation.reportViolation('Q11', `${call} reports ${count} jobs instead of ${jobs.length}.`);
   }

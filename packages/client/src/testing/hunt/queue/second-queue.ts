@@ -25,7 +25,7 @@ export async function workOnSecondQueue(simulation: Simulation, model: Model, { 
       {
         concurrency: 2,
         attempts,
-        ttl: ttlMs,
+        ttl: `${ttlMs}ms`,
         onEnd({ outcome }) {
           if (outcome === 'failed' && diesOnlyOfPoison && attempts > 2)
             simulation.reportViolation('Q10', 'A poison job has dead-lettered a sound job of another queue.');

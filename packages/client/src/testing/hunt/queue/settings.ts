@@ -3,8 +3,9 @@
  * because some features mask bugs in others (Groce et al., "Swarm Testing", 2012).
  */
 import { DEFAULT_LIMITS } from '@polder/core/kv/internal';
-import { DEFAULT_TTL_MS } from '../../../recipes/shared/leases.ts';
+import { DEFAULT_TTL } from '../../../recipes/shared/leases.ts';
 import type { Priority } from '../../../store/types.ts';
+import { toMilliseconds } from '../../../support/duration.ts';
 import { type Condition, randomCondition } from '../conditions.ts';
 import type { Random } from './random.ts';
 
@@ -202,7 +203,7 @@ export function randomLastingSettings(random: Random): Settings {
     faults: [],
     faultPhaseMs: 0,
     quietPhaseMs: 4 * settings.quietPhaseMs,
-    ttlMs: DEFAULT_TTL_MS,
+    ttlMs: toMilliseconds(DEFAULT_TTL, 'ttl'),
     maxSkewMs: condition.type === 'wrongClock' ? Math.abs(condition.skewMs) : 0,
   };
 }

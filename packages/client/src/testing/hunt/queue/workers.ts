@@ -135,7 +135,7 @@ export class WorkerPool {
         signal,
         concurrency: worker.concurrency,
         attempts,
-        ttl: ttlMs,
+        ttl: `${ttlMs}ms`,
         timeout: timeoutMs,
         retry: (error) => this.#chooseRetryDelay(attemptsByError.get(error)),
         onEnd: (end) => this.#onEnd(worker, end),

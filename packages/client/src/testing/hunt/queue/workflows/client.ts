@@ -29,7 +29,7 @@ export class FlowClient {
     const flow = this.#flow;
     const { serial, key, rounds, willBeCancelled } = flow.program;
     await this.#sleepUpTo(this.#activeMs / 4);
-    await this.#persist(() => this.#queue.add({ serial, round: 0 }, { id: this.#id, key, keepResult: KEEP_MS }));
+    await this.#persist(() => this.#queue.add({ serial, round: 0 }, { id: this.#id, key, keepResult: `${KEEP_MS}ms` }));
     const receives = rounds.flat(3).filter((action) => action.type === 'receive');
     await Promise.all([
       this.#sendWithIds(receives.flatMap(({ name, hasIds }) => (hasIds ? name : []))),

@@ -75,7 +75,7 @@ class Run {
     const simulation = this.#simulation;
     const process = simulation.spawn('worker');
     const controller = new AbortController();
-    const options = { signal: controller.signal, concurrency, ttl: simulation.settings.ttlMs };
+    const options = { signal: controller.signal, concurrency, ttl: `${simulation.settings.ttlMs}ms` } as const;
     const stopped = this.#workload.work(process, options);
     simulation.runInBackground(stopped);
     this.#workers.push({ process, stop: () => (controller.abort(), stopped) });
