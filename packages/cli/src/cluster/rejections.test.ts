@@ -52,7 +52,7 @@ test('requests a backup from the named member, even if only endpoints are known'
   await expect(saveSnapshot(cluster, file, { member: 'm1' }, SILENT_TERMINAL)).rejects.toThrow(
     /sends backups only to users with the role root. Check --user NAME and --password-file FILE\.$/,
   );
-  expect([requestedPaths.at(-1), existsSync(file)]).toEqual(['/polder/snapshot', false]);
+  expect([requestedPaths.at(-1), existsSync(file)]).toEqual(['/polder/snapshot?allow-stale', false]);
   await expect(saveSnapshot(cluster, file, { member: 'm2' }, SILENT_TERMINAL)).rejects.toThrow(
     'There is no member "m2". The members are m1.',
   );
