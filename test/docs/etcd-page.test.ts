@@ -33,7 +33,7 @@ Polder serves the v3 API of etcd 3.4 to 3.6, but not v2, and reports the version
 - **No production use of Polder is known.** etcd has years of it.
 - **Polder and etcd share neither clusters nor files.** Polder cannot join an etcd cluster or open its files. [Copy the data](../guides/migrating.md) instead.
 - **The flags that form a cluster have [other names](#flags).**
-- **[The first start](../concepts/consensus.md#the-first-start) needs more than a majority.**
+- **[The first start](../concepts/consensus.md#the-first-start) needs every member.**
 - **A lost majority needs a [backup](../operations/backup.md#restore).** There is no \`--force-new-cluster\`.
 - **The quota counts the data, not the file.** It needs no defragmenting, and \`NOSPACE\` clears automatically.
 

@@ -137,7 +137,7 @@ export function explainMissingLeader(rows: readonly StatusRow[]): string | null 
   const isNew =
     initialMembers.length > 0 && initialMembers.every(({ commit, role }) => commit === 0 && role !== 'leader');
   if (!isNew) return null;
-  return 'No leader yet. The first start needs 3 of 3 members, or 4 of 5. Start the missing members.';
+  return 'No leader yet. The first start needs every listed member. Start the missing members.';
 }
 
 /** Returns null unless the state of some member depends on a quorum that no member tells. */

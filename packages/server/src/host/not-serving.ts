@@ -9,8 +9,12 @@ import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { DiskShortage } from '../storage/disk/shortage-retrier.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
 import { PARTLY_RESTORED_MESSAGE, type RestoreGuard } from './membership/restore-guard.ts';
+import type { HostOptions } from './options.ts';
+import type { PeerLinks } from './peer-links.ts';
 
 export interface MemberState {
+  readonly options: Pick<HostOptions, 'members' | 'self'>;
+  readonly links: Pick<PeerLinks, 'reachable'>;
   readonly restoreGuard: RestoreGuard;
   readonly clusterMembers: ClusterMembers;
   readonly diskShortage: DiskShortage | null;
@@ -34,11 +38,13 @@ const SUSPECT_LOG_MESSAGE =
   'Start all members. If one is lost for good, see --trust-log.';
 
 export const FIRST_START_HINT =
-  'the first start of a cluster needs 3 of 3 members, or 4 of 5. A joining member waits until it is added';
+  'the first start of a cluster needs every listed member. A joining member waits until it is added';
 
 /** The error of a new member that cannot vote yet, because too few peers have registered its data directory. */
-function unregisteredError(): OperationError {
-  const message = `There is no leader yet, so nothing was changed. Start the other members: ${FIRST_START_HINT}.`;
+function unregisteredError({ options, links }: MemberState): OperationError {
+  const missing = options.members.filter(({ id }) => id !== options.self.id && !links.reachable().includes(id));
+  const names = missing.map(({ name }) => name).join(', ') || 'the other members';
+  const message = `There is no leader yet, so nothing was changed. Start ${names}: ${FIRST_START_HINT}.`;
   return new OperationError('NoLeader', 'notApplied', message);
 }
 
@@ -78,8 +84,9 @@ export function explainNoQuorum(member: MemberState): OperationError {
 /** Replaces an error if its real cause is a partial restore, or that the member is not yet registered or added. */
 function explainError(member: MemberState, error: OperationError): OperationError {
   if (member.restoreGuard.isWaiting) return new OperationError(error.code, error.outcome, PARTLY_RESTORED_MESSAGE);
-  const isUnregistered = error.code === 'NoLeader' && !member.status().registered;
-  return member.clusterMembers.explainError(isUnregistered ? unregisteredError() : error);
+  const { registered, cluster } = member.status();
+  const isUnregistered = error.code === 'NoLeader' && (!registered || (member.clusterMembers.isFixed && cluster === 0));
+  return member.clusterMembers.explainError(isUnregistered ? unregisteredError(member) : error);
 }
 
 export function explainWaiting(member: MemberState): string | null {

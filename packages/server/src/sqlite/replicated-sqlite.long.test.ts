@@ -66,15 +66,15 @@ describe('a cluster', () => {
     expect(await queryColumn(restarted, 'pragma quick_check')).toEqual(['ok']);
   });
 
-  it('four of five members can bootstrap a cluster; writes and reads wait until they have done so', async () => {
+  it('writes and reads wait until all five members have bootstrapped their cluster', async () => {
     const cluster = new SqliteCluster();
     const members = ['a', 'b', 'c', 'd', 'e'].map((name, index) => ({ name, id: index + 1 }));
     const first = await cluster.start('a', { members });
     const pendingCalls = Promise.all([first.execute('create table notes (text)'), first.read(() => 'read')]);
     await expect(first.execute('select 1', [], { timeoutMs: 300 })).rejects.toMatchObject({ outcome: 'notApplied' });
-    await Promise.all(['b', 'c', 'd'].map((name) => cluster.start(name, { members })));
+    await Promise.all(['b', 'c', 'd', 'e'].map((name) => cluster.start(name, { members })));
     expect((await pendingCalls)[1]).toBe('read');
-    expect(await queryColumn(await cluster.start('e', { members }), 'select count(*) from notes')).toEqual([0]);
+    expect(await queryColumn(first, 'select count(*) from notes')).toEqual([0]);
   });
 });
 

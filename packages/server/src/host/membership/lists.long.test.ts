@@ -90,16 +90,17 @@ describe.each(['raft', 'paxos'] as const)(
       expect(c.membership.list().map(({ votes }) => votes)).toEqual([true, true, true]);
     });
 
-    it('keeps its keys if the new members bootstrapped first, and both clusters keep running', async () => {
+    it('keeps its keys if the new members start first, because they wait for it', async () => {
       const list = await createMemberList(4);
       const soleMember = await start('a', list.slice(0, 1), { consensus });
       await soleMember.put('key', 'old');
       await stop('a');
-      const newMembers = await Promise.all(list.slice(1).map(({ name }) => start(name, list, { consensus })));
-      await newMembers[0]?.put('key', 'new');
+      const timing = { ...TIMING, electionTimeoutUs: 200_000, proposalTimeoutUs: 1_500_000 };
+      const newMembers = await Promise.all(list.slice(1).map(({ name }) => start(name, list, { consensus, timing })));
+      await expect(newMembers[0]?.put('key', 'new')).rejects.toThrow('Start a: the first start');
       const a = await start('a', list, { consensus });
-      await a.put('more', 'old');
-      expect([await readValue(a, 'key'), await readValue(newMembers[1], 'key')]).toEqual(['old', 'new']);
+      await expect.poll(() => newMembers.map(isWaitingToBeAdded)).toEqual([true, true, true]);
+      expect(await readValue(a, 'key')).toBe('old');
     });
 
     it('keeps serving its keys if the list gives the existing member’s id to a new member', async () => {
@@ -129,4 +130,14 @@ it('when a PBFT member list grows, data is kept and no second cluster is bootstr
   await expect(b?.put('key', 'new', { timeoutMs: 2_500 })).rejects.toThrow();
   await a?.put('more', 'old');
   expect(await readValue(a, 'more')).toBe('old');
+});
+
+it('three of four PBFT members wait for the fourth at their first start, and name it', async () => {
+  const list = await createMemberList(4);
+  const timing = { ...TIMING, electionTimeoutUs: 200_000, proposalTimeoutUs: 1_500_000 };
+  const startOne = ({ name }: ListedMember) => start(name, list, { ...pbftOptions(name), timing });
+  const [a] = await Promise.all(list.slice(0, 3).map(startOne));
+  await expect(a?.get('key')).rejects.toThrow('Start d: the first start');
+  await startOne(list[3] as ListedMember);
+  await expect.poll(() => a?.put('key', 'value'), { timeout: 20_000 }).toBeDefined();
 });
