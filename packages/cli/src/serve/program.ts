@@ -9,10 +9,12 @@ export function addServeCommand(program: Command, terminal: Terminal): void {
   const command = program.command('serve').description('run one member of a cluster');
   addMemberFlags(command)
     .option('--stop-with-stdin', 'stop when standard input ends', false)
-    .action(async (options: ServeFlags & { stopWithStdin: boolean }) => {
+    .addOption(new Option('--list-is-maintained', 'set by polder up').default(false).hideHelp())
+    .action(async (options: ServeFlags & { stopWithStdin: boolean; listIsMaintained: boolean }) => {
       await serve(
         resolveServeConfig(options, process.env, (text) => terminal.progress(text)),
         options.stopWithStdin,
+        { environment: { isListMaintained: options.listIsMaintained } },
       );
     })
     .addHelpText(

@@ -44,17 +44,16 @@ export function writeStartupConfig(
   const dataDirectory = join(directory, member.name);
   const defaultConfig = { name: member.name, cluster, members: members.map(toAddresses), dataDirectory };
   const config = { ...(previous ?? defaultConfig), ...buildPerStartFields(settings, member.name, previous) };
-  // If the cluster began with one member, that member's file lists only itself. With auto-replace, list all current
-  // members instead. Otherwise the member would bootstrap a second cluster after losing its data directory.
-  const listsOnlyItself = 'members' in config && Array.isArray(config.members) && config.members.length === 1;
-  writeConfig(
-    directory,
-    member.name,
-    listsOnlyItself && config.autoReplace === true ? { ...config, members: defaultConfig.members } : config,
-  );
+  writeConfig(directory, member.name, withFullList(config, defaultConfig.members));
   return () => {
     if (previous !== null) writeConfig(directory, member.name, previous);
   };
+}
+
+/** A member that has begun alone would found a second cluster after losing its directory, unless it lists the others. */
+function withFullList<Config extends object>(config: Config, members: readonly unknown[]): Config {
+  const listsOnlyItself = 'members' in config && Array.isArray(config.members) && config.members.length === 1;
+  return listsOnlyItself ? { ...config, members } : config;
 }
 
 /**
@@ -70,6 +69,10 @@ export function writeJoinerConfig(
   const { name, id } = member;
   const dataDirectory = join(directory, `${name}-${id}`);
   const allAddresses = [...members.filter((other) => other.id !== id), member].map(toAddresses);
+  for (const other of members) {
+    const config = readConfig(directory, other.name);
+    if (config !== null) writeConfig(directory, other.name, withFullList(config, allAddresses));
+  }
   // Inherit the protocol from the first member. PBFT need not be handled, because a PBFT cluster rejects new members.
   const firstMemberConfig: Partial<Settings> = readConfig(directory, members[0]?.name ?? name) ?? {};
   const { consensus: _, ...otherSettings } = settings;

@@ -69,7 +69,7 @@ export class MemberProcess {
     const customProgram = this.#customProgram;
     const command =
       customProgram === null
-        ? [PROGRAM, 'serve', '--config', this.#configPath, '--stop-with-stdin']
+        ? [PROGRAM, 'serve', '--config', this.#configPath, '--stop-with-stdin', '--list-is-maintained']
         : [customProgram.path, this.#configPath, ...customProgram.arguments];
     const child = spawn(process.execPath, command, {
       stdio: ['pipe', logFd, logFd, ...(customProgram === null ? [] : (['ipc'] as const))],

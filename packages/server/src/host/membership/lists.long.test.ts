@@ -141,3 +141,17 @@ it('three of four PBFT members wait for the fourth at their first start, and nam
   await startOne(list[3] as ListedMember);
   await expect.poll(() => a?.put('key', 'value'), { timeout: 20_000 }).toBeDefined();
 });
+
+it('a member that lists only itself adds nobody, until it is restarted with a longer list', async () => {
+  const [a, b] = (await createMemberList(2)) as [ListedMember, ListedMember];
+  const soleMember = await start('a', [a]);
+  await start('b', [b], { join: true });
+  await expect(soleMember.membership.add({ peerPort: b.peerPort })).rejects.toThrow('a lists only itself');
+  await stop('a');
+  await (await start('a', [a, b])).membership.add({ peerPort: b.peerPort });
+  await stop('a');
+  const lines: string[] = [];
+  const grown = await start('a', [a], { logLevel: 'warn', logTo: { write: (line) => void lines.push(line) } });
+  expect(lines.filter((line) => line.includes('ListedAlone'))).toHaveLength(1);
+  await expect(grown.membership.add({ peerPort: await freePort() })).rejects.toMatchObject({ code: 'NotReachable' });
+});
