@@ -2,9 +2,13 @@
  * Forces a new single-member cluster after the permanent loss of a majority. The value of the `recover` option is the
  * recovery's name. The data directory records that name, and later starts with the same name skip the recovery. So it
  * is harmless to leave the option in a start script.
+ *
+ * The survivor may lack acknowledged commands, and would hand out their indexes and session ids again. So it only reads and
+ * backs up. A restore of that backup skips the indexes, and ends the sessions.
  */
 import { randomInt } from 'node:crypto';
 import { type DriverStatus, PolderError } from '@polder/core/internal';
+import { OperationError } from '../base/errors.ts';
 import { FileDisk } from '../storage/disk/file-disk.ts';
 import type { MemoryDisk } from '../storage/memory-disk.ts';
 import type { HostOptions } from './options.ts';
@@ -30,6 +34,20 @@ export class Recovery {
     this.#disk = disk instanceof FileDisk ? disk : null;
     const name = recover === false ? undefined : String(recover);
     this.#name = name === undefined || name === this.#disk?.identity.recovered ? null : name;
+  }
+
+  /** Must resolve before the recovery begins, so that no crash leaves a recovered member that writes. */
+  async markReadOnly(): Promise<void> {
+    if (this.#name === null || (await this.#disk?.updateIdentityDurably({ isReadOnly: true })) !== false) return;
+    throw new PolderError('DiskError', 'The recovery could not be recorded, so it has not begun. Check the disk.');
+  }
+
+  /** Returns the error for a command or a change of the membership, if this member may make none. */
+  findRefusal(): OperationError | null {
+    if (this.#disk?.identity.isReadOnly !== true) return null;
+    const problem = 'This member was recovered, and could repeat indexes of the lost majority, so nothing was changed';
+    const remedy = 'Call backup, and start a new cluster from that file with restoreReplicated';
+    return new OperationError('Recovered', 'notApplied', `${problem}. ${remedy}.`);
   }
 
   /** The replica options for a pending recovery. `goesOnAs` is the new cluster id. */

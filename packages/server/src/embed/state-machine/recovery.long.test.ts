@@ -55,21 +55,31 @@ afterEach(async () => {
   await stop(...runningMembers);
 });
 
-it('a survivor recovers alone with its whole log, and the cluster can grow again', async () => {
+it('a survivor recovers alone with its whole log, and writes again only after a restore', async () => {
   const oldCluster = await Promise.all(['a', 'b', 'c'].map((name) => start(name)));
   for (let amount = 1; amount <= 100; amount++) await oldCluster[0]?.propose(amount);
   await stop(...oldCluster);
   const survivor = await start('a', { recover: true });
   expect(survivor.readLocal((total) => total)).toBe(5_050);
   expect(survivor.membership.list().map(({ name }) => name)).toEqual(['a']);
-
-  const newMember = await start('d', { members: [{ name: 'd', id: 4 }], join: true });
-  await survivor.membership.add({ name: 'd' });
-  await survivor.membership.promote('d');
-  expect(await newMember.propose(50)).toBe(5_100);
+  const { lastIndex } = survivor.status();
   await survivor.close();
-  const recoveredAgain = await start('a', { recover: true });
-  expect(recoveredAgain.membership.list().map(({ name }) => name)).toEqual(['a', 'd']);
+
+  const restarted = await start('a');
+  for (const change of [
+    () => restarted.propose(1),
+    () => restarted.session(),
+    () => restarted.membership.add({ name: 'd' }),
+  ])
+    await expect(change()).rejects.toMatchObject({ code: 'Recovered', outcome: 'notApplied' });
+  expect(await restarted.read((total) => total)).toBe(5_050);
+  const file = join(directory, 'backup');
+  await restarted.backup(file);
+  await restarted.close();
+  await restoreReplicated({ file, dataDirectory: join(directory, 'x'), name: 'x' });
+  const restored = await start('x', { members: [{ name: 'x', id: 1 }] });
+  const { index, value } = await restored.proposeAt(50);
+  expect([value, index > lastIndex + 1_000_000]).toEqual([5_100, true]);
 });
 
 it('a new cluster starts from a backup, and knows nothing of the old members', async () => {
@@ -97,17 +107,12 @@ it('a new cluster starts from a backup, and knows nothing of the old members', a
 });
 
 it('an old member that returns after a recovery does not affect the new cluster', async () => {
-  const a = await start('a', { members: members.slice(0, 1) });
-  await a.propose(1);
-  const b = await start('b', { members: members.slice(1, 2), join: true });
-  await a.membership.add({ name: 'b' });
-  await a.membership.promote('b');
-  await a.propose(2);
+  const [a, b] = await Promise.all(['a', 'b'].map((name) => start(name, { members: members.slice(0, 2) })));
+  await b.propose(1);
+  await b.propose(2);
   await stop(a, b);
   const survivor = await start('b', { recover: 'after the fire' });
-  await survivor.propose(10);
   const oldMember = await start('a');
-  await expect.poll(() => survivor.status().role).toBe('leader');
-  expect(await survivor.propose(20)).toBe(33);
-  expect(oldMember.readLocal((total) => total)).toBeLessThanOrEqual(3);
+  await expect(oldMember.propose(20, { timeoutMs: 500 })).rejects.toThrow();
+  expect([survivor.status().role, await survivor.read((total) => total)]).toEqual(['leader', 3]);
 });

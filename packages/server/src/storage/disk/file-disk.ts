@@ -31,7 +31,10 @@ import {
 import { type DiskShortage, type ShortageObservers, ShortageRetrier } from './shortage-retrier.ts';
 import { syncDirectory } from './sync-directory.ts';
 
-type IdentityUpdate = Pick<Identity, 'number' | 'recovered' | 'lostSegment' | 'logEnd' | 'unusable' | 'successor'>;
+type IdentityUpdate = Pick<
+  Identity,
+  'number' | 'recovered' | 'isReadOnly' | 'lostSegment' | 'logEnd' | 'unusable' | 'successor'
+>;
 
 const MAX_OPEN_FILES = 64;
 const MAX_READ_BYTES = 256 * 1024 * 1024;

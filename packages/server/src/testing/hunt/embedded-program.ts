@@ -1,5 +1,6 @@
 /** A user's service that embeds a replicated list, and restarts its member whenever that stops. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { restoreReplicated } from '../../embed/state-machine/backup.ts';
 import { startReplicatedOnDisk } from '../../embed/state-machine/disk/replicated-on-disk.ts';
 import { startReplicated } from '../../embed/state-machine/replicated.ts';
 import { oracle } from './current-oracle.ts';
@@ -68,7 +69,7 @@ async function restartWith(changes) {
   await waitUntil(() => member !== null && member !== stopped);
 }
 
-/** Once the members agree, two of them are lost. The survivor recovers alone, and new members take their machines. */
+/** Once the members agree, two of them are lost. The survivor recovers and is restored, and new members take their machines. */
 async function loseMajority() {
   await waitUntil(() => oracle.isRecovering);
   const others = [1, 2, 3].filter((number) => number !== survivor);
@@ -78,13 +79,24 @@ async function loseMajority() {
   }
   const items = member.readLocal(String);
   await restartWith({ recover: true });
+  // The option is still set, and must do nothing the second time.
+  await restartWith({});
+  if ((await member.propose(0).catch((error) => error.code)) !== 'Recovered')
+    oracle.fail('Recovery', `m${machine} writes after its recovery`);
+  await member.backup('/data/recovered');
+  const stateMachine = { disk: () => new DiskList(), asyncDisk: () => new AsyncDiskList() }[kind];
+  const restored = { name: options.name, dataDirectory: '/data/restored' };
+  await restoreReplicated({ ...restored, file: '/data/recovered', ...(stateMachine && { stateMachine }) });
+  await restartWith({ ...restored, recover: false, members: [toAddresses(machine)] });
+  await member.read(String);
+  await restartWith({
+    members: [toAddresses(machine), ...others.map((number, index) => toAddresses(number, 4 + index))],
+  });
   for (const { name, peerHost, peerPort } of others.map((number) => toAddresses(number))) {
     await sleep(1_000);
     await member.membership.add({ peerHost, peerPort });
     await member.membership.promote(name);
   }
-  // The option is still set, and must do nothing the second time.
-  await restartWith({});
   if ((await member.read(String)) !== items || member.membership.list().length !== 3)
     oracle.fail('Recovery', `m${machine} has lost items or members`);
   oracle.hasRecovered = true;
