@@ -32,7 +32,7 @@ async function startTwoClusters(otherOptions: Partial<MemberOptions>) {
     await member.put('first', 'commit');
     return member;
   };
-  const own = await start(ownPort, {});
+  const own = await start(ownPort, { consensus: otherOptions.consensus });
   const other = await start(otherPort, otherOptions);
   const leadTo = (member: typeof own): void => {
     tunnel.targetPort = member === own ? ownPort : otherPort;
@@ -46,6 +46,7 @@ async function startTwoClusters(otherOptions: Partial<MemberOptions>) {
 
 describe.each([
   ['the same name', {}],
+  ['the same name under PBFT', { consensus: 'pbft' as const }],
   ['another name', { cluster: 'staging' }],
 ])('while its address leads to a cluster of %s', (_, otherOptions) => {
   test.each([

@@ -7,7 +7,7 @@ import { createSigner } from '../../verification/protocols/pbft/frames.ts';
 import { SimulatedDisk } from '../../verification/simulation/world/disk.ts';
 import type { DiskOperation } from '../../world/world.ts';
 import { PbftDriver } from './driver.ts';
-import { Executor } from './executor.ts';
+import { Executor, encodeCommandBatch } from './executor.ts';
 
 const PUT = encodeKvRequest({ type: 'put', key: utf8('key') });
 const MEMBERS = [1, 2, 3, 4];
@@ -121,4 +121,27 @@ it('gives a sent command one unknown outcome when it gives up', () => {
   backup.driver.giveUp();
   run();
   expect(backup.clients.onProposed.mock.calls).toEqual([[id, { type: 'rejected', reason: 'Unknown' }]]);
+});
+
+it('keeps the cluster id of the first term through later terms and a snapshot', () => {
+  const createExecutor = () =>
+    new Executor({
+      member: 1,
+      stateMachine: new KvStateMachine(),
+      digest: () => '',
+      ownerOf: (id) => id,
+      onApplied() {},
+    });
+  const requestTerm = (executor: ReturnType<typeof createExecutor>, clusterId: number) => {
+    const batch = { boot: 1, id: 1, acknowledgedThrough: 0, requestedTerm: executor.term + 1, commands: [], clusterId };
+    executor.execute(encodeCommandBatch(batch), 3);
+  };
+  for (const first of [0, 2 ** 32 - 1]) {
+    const [founder, copy] = [createExecutor(), createExecutor()];
+    requestTerm(founder, first);
+    copy.install(founder.snapshot());
+    expect(copy.timekeeperId).toBe(3);
+    requestTerm(copy, 7);
+    expect([copy.term, copy.clusterId]).toEqual([3, first]);
+  }
 });

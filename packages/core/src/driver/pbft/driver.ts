@@ -33,12 +33,12 @@ import type { DriverOptions, DriverStatus } from '../options.ts';
 import type { OpenSnapshot } from '../snapshots.ts';
 import { StallDetector } from '../stall-detector.ts';
 import { ByzantineBehavior, type ByzantineFault } from './byzantine-faults.ts';
-import { decodeCommandBatch, decodeReceipt, Executor } from './executor.ts';
+import { decodeCommandBatch, decodeReceipt, Executor, MEMBER_ID_RANGE } from './executor.ts';
 import { PbftHost, type PbftHostOptions, type PbftHostStatus } from './host.ts';
 import { CLIENT_POOL_SIZE, type ConfirmedBatch, confirmedBatchCodec, RequestBatcher } from './requests.ts';
 
 /** The lowest client ID. Member IDs are below it. */
-const FIRST_CLIENT_ID = 2 ** 20;
+const FIRST_CLIENT_ID = MEMBER_ID_RANGE;
 const MAX_MEMBERS = 16;
 /**
  * Client IDs include the data directory's random ID, modulo this value. A wiped member therefore gets new client IDs.
@@ -58,7 +58,15 @@ const REPLY_TAG = PBFT_MESSAGE_TYPES.indexOf('reply');
 
 type CommonOptions<Result, Query, Answer> = Pick<
   DriverOptions<never, Result, Query, Answer>,
-  'member' | 'directory' | 'world' | 'timekeeper' | 'clients' | 'queryCodec' | 'segmentBytes' | 'logRules'
+  | 'member'
+  | 'directory'
+  | 'world'
+  | 'timekeeper'
+  | 'clients'
+  | 'queryCodec'
+  | 'segmentBytes'
+  | 'logRules'
+  | 'drawClusterId'
 >;
 
 export interface PbftDriverOptions<Result, Query, Answer>
@@ -154,6 +162,7 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
       retryTimeoutUs: viewTimeoutUs / 4,
       timing: { ...DEFAULT_TIMING, ...this.#options.timing },
       getClientId: (client) => this.#clientId(client),
+      drawClusterId: () => (this.#executor.timekeeperId === 0 ? (this.#options.drawClusterId?.() ?? 0) : 0),
       send: (to, request) => this.#send(to, encodeRequest(request)),
       reject: (...args) => this.#reject(...args),
     });
@@ -285,6 +294,7 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
       configurationIndex: 0,
       registered: phase !== 'opening',
       cluster: founded ? fixedClusterId(this.#members) : 0,
+      committedClusterId: this.#executor.clusterId,
       phase: phase === 'failed' ? 'stopped' : phase,
       storeIsFull: false,
       isDiskStalled: this.#stallDetector.log,

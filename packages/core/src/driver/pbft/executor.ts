@@ -6,6 +6,9 @@
  * leader. Views cannot serve as terms, because members may execute the same request in different views. So the term is
  * part of the replicated state. Each new primary requests a new term and thereby becomes the timekeeper: the member
  * that proposes time-triggered commands.
+ *
+ * The request for a cluster's first term may carry a random cluster id, which tells the cluster from its namesakes. A
+ * cluster that began without one never gets one.
  */
 import { AssertionError } from '../../base/assert.ts';
 import { ByteReader, type ByteWriter, encodeToBytes, text, utf8 } from '../../base/bytes.ts';
@@ -38,6 +41,8 @@ export interface CommandBatch {
    * before reading.
    */
   readonly commands: readonly BatchedCommand[];
+  /** The id that this member proposes with the cluster's first term. It is left out of the bytes if it is 0. */
+  readonly clusterId?: number;
 }
 
 /** The result of a batch, which is identical on all correct members. */
@@ -51,7 +56,11 @@ interface Receipt {
 /** Maximum number of commands in one batch. */
 export const COMMANDS_MAX = 1_024;
 
-const commandBatchCodec = record<CommandBatch>({
+/** Member IDs are below this. A snapshot has the cluster id in the bits above the timekeeper's ID. */
+export const MEMBER_ID_RANGE = 2 ** 20;
+const CLUSTER_ID_RANGE = 2 ** 32;
+
+const commandBatchCodec = record<Omit<CommandBatch, 'clusterId'>>({
   boot: varint,
   id: varint,
   acknowledgedThrough: varint,
@@ -60,7 +69,10 @@ const commandBatchCodec = record<CommandBatch>({
 });
 
 export function encodeCommandBatch(batch: CommandBatch): Uint8Array {
-  return encodeToBytes((writer) => commandBatchCodec.encode(writer, batch));
+  return encodeToBytes((writer) => {
+    commandBatchCodec.encode(writer, batch);
+    if (batch.clusterId) writer.varint(batch.clusterId);
+  });
 }
 
 /** Returns null if the bytes are not a batch, because a Byzantine member may send anything. */
@@ -68,8 +80,9 @@ export function decodeCommandBatch(operation: Uint8Array): CommandBatch | null {
   try {
     const reader = new ByteReader(operation);
     const batch = commandBatchCodec.decode(reader);
+    const clusterId = reader.remaining > 0 ? reader.varint() : 0;
     reader.end();
-    return batch;
+    return clusterId < CLUSTER_ID_RANGE ? { ...batch, clusterId } : null;
   } catch (error) {
     if (error instanceof PolderError) return null;
     throw error;
@@ -126,6 +139,8 @@ export class Executor<Result, Query, Answer> extends SerializableState implement
   #term = FIRST_TERM;
   /** The member that began the term, or 0. */
   #timekeeperId = 0;
+  /** The cluster's random id, or 0. */
+  #clusterId = 0;
   /** Results by batch ID, kept until `takeResults`. */
   #results = new Map<number, BatchResults<Result>>();
 
@@ -142,6 +157,10 @@ export class Executor<Result, Query, Answer> extends SerializableState implement
     return this.#timekeeperId;
   }
 
+  get clusterId(): number {
+    return this.#clusterId;
+  }
+
   /** From now on, the results of this incarnation's batches are retained for `takeResults`. */
   beginIncarnation(boot: number): void {
     this.#boot = boot;
@@ -153,6 +172,7 @@ export class Executor<Result, Query, Answer> extends SerializableState implement
     if (batch === null) return EMPTY_RECEIPT;
     const owner = ownerOf(client);
     if (batch.requestedTerm === this.#term + 1) {
+      if (this.#timekeeperId === 0) this.#clusterId = batch.clusterId ?? 0;
       this.#term++;
       this.#timekeeperId = owner;
     }
@@ -177,7 +197,7 @@ export class Executor<Result, Query, Answer> extends SerializableState implement
     const source = this.#options.stateMachine.openSnapshot();
     try {
       while (source.prepare?.() === false);
-      return encodeSnapshot(this.#term, this.#timekeeperId, source.rest());
+      return encodeSnapshot(this.#term, this.#clusterId * MEMBER_ID_RANGE + this.#timekeeperId, source.rest());
     } finally {
       source.close();
     }
@@ -186,7 +206,9 @@ export class Executor<Result, Query, Answer> extends SerializableState implement
   install(snapshot: Uint8Array): void {
     const reader = new ByteReader(snapshot);
     this.#term = reader.varint();
-    this.#timekeeperId = reader.varint();
+    const ids = reader.varint();
+    this.#timekeeperId = ids % MEMBER_ID_RANGE;
+    this.#clusterId = Math.floor(ids / MEMBER_ID_RANGE);
     const stage = this.#options.stateMachine.stageSnapshot();
     stage.write(reader.rest());
     stage.install();
@@ -221,10 +243,10 @@ export class Executor<Result, Query, Answer> extends SerializableState implement
   }
 }
 
-function encodeSnapshot(term: number, timekeeperId: number, state: Uint8Array): Uint8Array {
+function encodeSnapshot(term: number, ids: number, state: Uint8Array): Uint8Array {
   return encodeToBytes((writer) => {
     writer.varint(term);
-    writer.varint(timekeeperId);
+    writer.varint(ids);
     writer.raw(state);
   });
 }

@@ -68,6 +68,8 @@ export interface RequestBatcherOptions
   extends Pick<PbftClientOptions, 'members' | 'signer' | 'retryTimeoutUs' | 'send'> {
   /** Returns the client ID for an index in this member's pool. */
   readonly getClientId: (poolIndex: number) => number;
+  /** Returns the cluster id to propose with a term, or 0. */
+  readonly drawClusterId: () => number;
   readonly timing: Timing;
   readonly reject: (id: number, reason: Rejection, isRead: boolean) => void;
 }
@@ -247,6 +249,7 @@ export class RequestBatcher extends SerializableState {
       acknowledgedThrough,
       requestedTerm,
       commands,
+      clusterId: requestedTerm === 0 ? 0 : this.#options.drawClusterId(),
     });
     // The other members' requests are unknown here. Only a small batch that is this member's only one shows the distance.
     const otherBytes =

@@ -1,5 +1,5 @@
 /** Opens a member's port for etcd clients, browsers and Prometheus. */
-import { PolderError, protocolOf } from '@polder/core/internal';
+import { PolderError } from '@polder/core/internal';
 import { parseDuration } from '@polder/resilience/duration/internal';
 import { AccessControl, type MemberServices } from '../../api/auth/access.ts';
 import { type JsonWebTokens } from '../../api/auth/json-web-tokens.ts';
@@ -71,10 +71,9 @@ export async function listen(
     watchProgressMs: Math.round(parseDuration(options.watchProgressNotifyInterval ?? '')) || undefined,
     maxConcurrentStreams,
     findScheduler: (path, message) => findScheduler(host.requests.schedulers, path, message),
-    // PBFT's id is only a checksum of its members.
     clusterInstance: new ClusterInstance(
       services.store.origin().clusterId,
-      protocolOf(host.options.consensus).signs ? () => 0 : () => host.status().cluster ?? 0,
+      () => host.status().committedClusterId ?? host.status().cluster ?? 0,
     ),
     corsRules: toCorsRules(options),
     usage: () => host.usage(),
