@@ -53,6 +53,7 @@ export function createShop(registers: Registers, secret: string): Express {
   for (const method of ['put', 'delete'] as const) {
     app[method]('/cart/:item', async ({ session: { user }, params: { item } }, response) => {
       await registers.update(`carts/${user}`, (siblings) => withItem(merge(siblings), item, method === 'put'), {
+        level: 'eventual',
         ttl: '30d',
       });
       response.end();
