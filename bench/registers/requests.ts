@@ -3,7 +3,8 @@ import { bytesField, varintField } from '../kv/protobuf.ts';
 import { createKvRequests, type Operation } from '../kv/requests.ts';
 import { createRequestBuilder, placeholderKey, type RequestTemplate } from '../kv/template.ts';
 
-const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
+/** In the order of the service's enum, whose 0 means that the request names no level. */
+const LEVELS = ['default', 'weak', 'eventual', 'causal', 'strong'] as const;
 const SERVICE = '/polder.registers.v1.Registers';
 
 type Level = (typeof LEVELS)[number];
@@ -20,8 +21,7 @@ export const REGISTER_OPERATIONS: readonly RegisterOperation[] = LEVELS.flatMap(
 function createRegisterRequests(operation: RegisterOperation, value: Uint8Array): RequestTemplate {
   const [level, kind] = operation.split(' ') as [Level, 'write' | 'read'];
   const key = placeholderKey(`bench-${level}/`);
-  // The service's enum starts at 1; 0 is unspecified.
-  const levelField = varintField(1, LEVELS.indexOf(level) + 1);
+  const levelField = varintField(1, LEVELS.indexOf(level));
   const keyField = bytesField(1, Buffer.from(key));
   switch (kind) {
     case 'write': {
