@@ -91,7 +91,7 @@ describe('store.registers', () => {
     const [left, right] = [await open([urls[0]]), await open([urls[1]])];
     network.cut('m1');
     const session = left.session();
-    await Promise.all(['a', 'b'].map((key) => session.write(key, 'mine', PATIENT)));
+    await Promise.all(['a', 'b'].map((key) => session.write(key, 'mine', { level: 'causal', ...PATIENT })));
     expect(session.token).toMatch(/^[\w-]+$/);
     expect(await right.session(session.token).read('b', PATIENT)).toMatchObject({
       reached: [1],
@@ -203,7 +203,7 @@ describe('store.registers', () => {
     const registers = await open([urls[0]]);
     await textOf(registers, 'flag');
     network.cut('m1');
-    await registers.write('flag', 'lost', PATIENT);
+    await registers.write('flag', 'lost', { level: 'eventual', ...PATIENT });
     const seen = [];
     for await (const flags of registers.follow({ prefix: 'flag' }, { timeout: '3s' })) {
       if (seen.push(`${flags.get('flag').text} ${flags.isOld}`) === 1) await members[0].close({ graceful: false });
@@ -226,7 +226,7 @@ describe('store.registers', () => {
     for (const member of cluster.members) await cluster.kill(member);
     cluster.startMember(survivor);
     const registers = await open(cluster.addresses, { user, requireLeader: false });
-    await registers.write('k', `${await textOf(registers, 'k')}er`, { ttl: '1h', ...PATIENT });
+    await registers.write('k', `${await textOf(registers, 'k')}er`, { level: 'eventual', ttl: '1h', ...PATIENT });
     expect(await textOf(registers, 'k')).toBe('older');
     const intruder = await open([url], { user: { ...user, password: 'guess' }, requireLeader: false });
     await expect(textOf(intruder, 'k')).rejects.toMatchObject({ code: 'Unauthenticated' });

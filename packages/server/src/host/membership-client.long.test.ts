@@ -104,7 +104,7 @@ describe('an embedded member', () => {
       const placement = { name, members: [{ name, id }], join: isJoining, dataDirectory: join(directory, name) };
       const sizes = { snapshotEntries: 5, trailingEntries: 1 };
       const options = { ...placement, network, timing: TIMING, stateMachine: createSum };
-      const member = await startReplicated<number, number, number, number>(options, { sizes });
+      const member = await startReplicated<number, number, number, number>(options, { sizes, isListMaintained: true });
       await track(member);
       return member;
     };

@@ -30,8 +30,8 @@ test('a member whose disk hangs keeps a bounded backlog, and then catches up', a
   });
 
   const large = new Uint8Array(MIB / 4);
-  for (let count = 0; count < 400; count++) await writer.registers.write('key', large);
-  await writer.registers.write('key', 'last');
+  for (let count = 0; count < 400; count++) await writer.registers.write('key', large, { level: 'eventual' });
+  await writer.registers.write('key', 'last', { level: 'eventual' });
   diskResumes.resolve();
   await expect.poll(async () => (await victim.registers.read('key')).value?.length).toBe(4);
   expect(writtenBytes).toBeLessThan(50 * MIB);

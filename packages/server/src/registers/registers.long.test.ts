@@ -93,7 +93,7 @@ describe('registers', () => {
   it('acknowledged writes survive a restart, even if the KV store has no quorum', async () => {
     const addresses = await loopbackMembers(3);
     const first = await startRegistersMember(directory, addresses, 'm1');
-    await first.registers.write('kept', 'here');
+    await first.registers.write('kept', 'here', { level: 'eventual' });
     await first.close();
     const restarted = await startRegistersMember(directory, addresses, 'm1');
     expect(await readValue(restarted.registers, 'kept')).toBe('here');

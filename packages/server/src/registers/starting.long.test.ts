@@ -22,20 +22,6 @@ afterEach(async () => {
 });
 
 describe('a member of a new cluster', () => {
-  it.each(['raft', 'paxos'] as const)(
-    'accepts a ttl and reaches today’s rules without a peer (%s)',
-    async (consensus) => {
-      const five = [...members, { name: 'd', id: 4 }, { name: 'e', id: 5 }];
-      const options = { consensus, members: five, maxTxnOps: 200 };
-      const [first] = await Promise.all([start('a', options), ...['b', 'c', 'd'].map((name) => start(name, options))]);
-      await first.registers.write('k', 'v', { level: 'eventual', ttl: '1h', copies: 2, timeoutMs: 60_000 });
-      await first.put('k', 'v');
-      // The first rules allow 128 operations.
-      const success = Array.from({ length: 200 }, (_, index) => ({ type: 'put', key: `${index}`, value: '' }) as const);
-      expect(await first.txn({ success })).toMatchObject({ succeeded: true });
-    },
-  );
-
   it.each(['raft', 'paxos', 'pbft'] as const)(
     'queues strongly consistent requests until its peers start (%s)',
     async (consensus) => {

@@ -73,7 +73,8 @@ it('a poison entry loses no data: a lone member serves a snapshot, and fixed cod
   await expectMajorityStopped(restarts.flatMap((each) => (each.status === 'rejected' ? [each.reason] : [])));
 
   const loneMember = await start(members, members[0] as MemberAddresses);
-  expect(await fetch(`${loneMember.clientUrl}/polder/snapshot`)).toMatchObject({ status: 200 });
+  expect(await fetch(`${loneMember.clientUrl}/polder/snapshot`)).toMatchObject({ status: 503 });
+  expect(await fetch(`${loneMember.clientUrl}/polder/snapshot?allow-stale`)).toMatchObject({ status: 200 });
   await stopAll();
 
   vi.restoreAllMocks();

@@ -28,7 +28,7 @@ test('a leader that was just cut off is not named, and its registers converge af
   cluster.partition([old]);
   const next = await cluster.leader();
   expect(next).not.toBe(old);
-  await cluster.client(old).registers.write('key', 'minority');
+  await cluster.client(old).registers.write('key', 'minority', { level: 'eventual' });
   const readAtNext = async () => (await cluster.client(next).registers.read('key')).entry?.text;
   expect(await readAtNext()).toBeUndefined();
   cluster.heal();

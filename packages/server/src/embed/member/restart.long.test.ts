@@ -161,8 +161,10 @@ it('a restarted PBFT member does not serve local reads from stale state', async 
 
 it('a member that is waiting to be added does not report keys as missing', async () => {
   const singleMember = [{ name: 'a', id: 1 }];
-  const a = await start({ name: 'a', members: singleMember, network });
-  await a.put('job', 'here');
+  const alone = await start({ name: 'a', members: singleMember, network });
+  await alone.put('job', 'here');
+  await alone.close();
+  const a = await start({ name: 'a', members: [...singleMember, { name: 'b', id: 2 }], network });
   const b = await start({ name: 'b', members: [{ name: 'b', id: a.membership.nextMember }], network, join: true });
   await expect(b.get('job', { local: true })).rejects.toMatchObject({ code: 'NoLeader' });
   await a.membership.add({ name: 'b' });

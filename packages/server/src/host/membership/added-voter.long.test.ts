@@ -20,7 +20,7 @@ async function addWithoutPromotion(isRunning: boolean) {
   const [first = expect.fail(), second = expect.fail()] = await loopbackMembers(2);
   const founderOptions = { name: 'm1', members: [first], dataDirectory: join(directory, 'm1') };
   const joinerOptions = { name: 'm2', members: [second], join: true, dataDirectory: join(directory, 'm2') };
-  const founder = await track(startMember(founderOptions));
+  const founder = await track(startMember(founderOptions, { isListMaintained: true }));
   await founder.put('key', 'value');
   if (isRunning) await track(startMember(joinerOptions));
   await sendRequest(founder, { type: 'add', host: '127.0.0.1', port: second.peerPort, keepsPlaceFor: 'voter' });

@@ -68,7 +68,7 @@ function start(self: MemberWithId, members: MemberWithId[], isJoining: boolean):
     logLevel: 'silent',
     timing: STABLE_TIMING,
   };
-  return startTrackedMember(options, { sizes: SIZES });
+  return startTrackedMember(options, { sizes: SIZES, isListMaintained: true });
 }
 
 /** Bootstraps a single-member cluster, and waits until it serves requests. */
