@@ -5,7 +5,6 @@ import {
   type Logger,
   type Query,
   type RelationalSchemaConfig,
-  type SQL,
   type SQLWrapper,
 } from 'drizzle-orm';
 import type { ExtractTablesWithRelations } from 'drizzle-orm/relations';
@@ -49,7 +48,11 @@ export interface Settings<Tables extends Schema> {
 }
 
 type NullableJoins = Record<string, boolean> | undefined;
-type SendQuery = <Value>(text: string, values: unknown[], map: (result: StatementResult) => Value) => Promise<Value>;
+export type SendQuery = <Value>(
+  text: string,
+  values: SQLInputValue[],
+  map: (result: StatementResult) => Value,
+) => Promise<Value>;
 const RAW_METHODS = ['run', 'all', 'get', 'values'] as const;
 type RawMethod = (typeof RAW_METHODS)[number];
 type ResultMapper = (rows: unknown[][]) => unknown;
@@ -73,12 +76,12 @@ export class Session<Tables extends Schema> extends sqliteCore.SQLiteSession<
   readonly transaction: RunTransaction<Tables>;
   readonly #sendQuery: SendQuery;
 
-  constructor(send: Attempt['query'], transaction: RunTransaction<Tables>, { dialect, logger }: Settings<Tables>) {
+  constructor(send: SendQuery, transaction: RunTransaction<Tables>, { dialect, logger }: Settings<Tables>) {
     super(dialect);
     this.transaction = transaction;
     this.#sendQuery = (text, values, map) => {
-      const log = (): void => logger?.logQuery(text, values);
-      return send(text, values.map(toSqlValue), map, log) as Promise<ReturnType<typeof map>>;
+      logger?.logQuery(text, values);
+      return send(text, values.map(toSqlValue), map);
     };
   }
 
@@ -122,26 +125,22 @@ export class DrizzleTransaction<Tables extends Schema = Record<string, never>> e
   constructor(attempt: Attempt, settings: Settings<Tables>) {
     const session: Session<Tables> = new Session(
       attempt.query.bind(attempt),
-      (nested) => attempt.nest(nested, this) as never,
+      (nested) => attempt.nest(() => nested(this)),
       settings,
     );
     super('async', settings.dialect, session, settings.schema);
-    interceptRawQueries(this, (query, method) =>
-      attempt.rawQuery(query, () => session[method as 'run'](query.getSQL() as SQL)),
-    );
-    // This mode adds `.sync()` to relational queries.
-    for (const builder of Object.values(this.query)) Object.assign(builder as object, { mode: 'sync' });
+    interceptRawQueries(this, (query) => attempt.rawQuery(query));
   }
 }
 
 /** Passes each query of `run`, `all`, `get` and `values` through `intercept`. These run only when they are awaited. */
 export function interceptRawQueries(
   orm: Record<RawMethod, (query: SQLWrapper | string) => unknown>,
-  intercept: (query: RawQuery, method: RawMethod) => unknown,
+  intercept: (query: RawQuery) => unknown,
 ): void {
   for (const method of RAW_METHODS) {
     const create = orm[method].bind(orm);
-    orm[method] = (query) => intercept(create(query) as RawQuery, method);
+    orm[method] = (query) => intercept(create(query) as RawQuery);
   }
 }
 
@@ -205,7 +204,8 @@ class PreparedQuery extends sqliteCore.SQLitePreparedQuery<PreparedQueryConfig &
     placeholders: Record<string, unknown> | undefined,
     map: (result: StatementResult) => Value,
   ): Promise<Value> {
-    return this.#sendQuery(this.query.sql, fillPlaceholders(this.query.params, placeholders ?? {}), map);
+    const values = fillPlaceholders(this.query.params, placeholders ?? {}) as SQLInputValue[];
+    return this.#sendQuery(this.query.sql, values, map);
   }
 }
 

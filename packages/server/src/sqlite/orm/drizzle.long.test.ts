@@ -254,18 +254,19 @@ describe('transactions', () => {
   it('a transaction rejects, without crashing the process, if an unawaited query fails or runs too late', async () => {
     const [a] = await startWithTables();
     // Code ported from Drizzle's synchronous drivers omits `await`, like this.
-    const insertWithoutAwait = a.namedTransaction('ported', (tx, ...names: string[]) => {
+    const insertWithoutAwait = a.namedTransaction('ported', async (tx, ...names: string[]) => {
       for (const name of names) void tx.insert(users).values({ name }).run();
     });
-    const nestWithoutAwait = a.namedTransaction('stray', (tx) => {
+    const nestWithoutAwait = a.namedTransaction('stray', async (tx) => {
       void tx.transaction(async (nested) => {
         for (const name of ['x', 'y', 'z']) await nested.insert(users).values({ name });
       });
     });
-    await insertWithoutAwait('ann', 'bob');
-    await expect(insertWithoutAwait('cy', 'ann')).rejects.toMatchObject({ errcode: 2067 });
+    await a.insert(users).values({ name: 'ann' });
+    await expect(insertWithoutAwait('bob')).rejects.toMatchObject({ code: 'MissingAwait' });
+    await expect(insertWithoutAwait('ann', 'cy')).rejects.toMatchObject({ errcode: 2067 });
     await expect(nestWithoutAwait()).rejects.toMatchObject({ code: 'TransactionEnded' });
-    expect(await readNames(a)).toEqual(['ann', 'bob']);
+    expect(await readNames(a)).toEqual(['ann']);
   });
 
   it('`orm.transaction` passes on the very result or error, and commits only with a result', async () => {
@@ -299,14 +300,17 @@ describe('transactions', () => {
   it("a named transaction never runs with another member's function or schema", async () => {
     const dbs = await startMembers((db) => db);
     await dbs[0].migrate('create table counters (id integer primary key, c0, c1, c2)');
-    const memberFunctions = [() => 0, () => 1, () => 2];
+    const memberFunctions = [async () => 0, async () => 1, async () => 2];
     const calls = dbs.map((db, index) => {
       const counters = sqliteTable('counters', { [`c${index}`]: integer() });
       const orm = drizzle(db, { schema: { counters } });
       const insert = orm.namedTransaction('insert', (tx) =>
         tx.insert(counters).values({ c0: 1, c1: 1, c2: 1 }).returning(),
       );
-      return { insert, getIndex: drizzle(db).namedTransaction('which', memberFunctions[index] as () => number) };
+      return {
+        insert,
+        getIndex: drizzle(db).namedTransaction('which', memberFunctions[index] as () => Promise<number>),
+      };
     });
     for (const [index, { insert, getIndex }] of calls.entries()) {
       expect([await getIndex(), await insert()]).toEqual([index, [{ [`c${index}`]: 1 }]]);

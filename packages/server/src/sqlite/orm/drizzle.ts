@@ -1,5 +1,4 @@
 /** @packageDocumentation Drizzle ORM on a replicated SQLite database. Needs the package `drizzle-orm`. */
-import { types } from 'node:util';
 import {
   DefaultLogger,
   type DrizzleConfig,
@@ -26,7 +25,6 @@ import type { CallOptions } from '../../host/calls.ts';
 import type { MigrateOptions, ReplicatedSqlite, Sql, Transaction, TransactionOptions } from '../index.ts';
 import { DRIZZLE_TABLE } from '../migrations/folder-plan.ts';
 import { MIGRATE_FOLDER, RUN_TRANSACTION } from '../replicated-sqlite.ts';
-import { decodeValue, encodeValue } from '../write/call.ts';
 import { assertOutsideTransaction } from '../write/nesting.ts';
 import { Attempt } from './drizzle-attempt.ts';
 import {
@@ -35,6 +33,7 @@ import {
   type RunResult,
   type RunTransaction,
   type Schema,
+  type SendQuery,
   Session,
   type Settings,
   toSqlValue,
@@ -88,10 +87,7 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
     const transaction: RunTransaction<Tables> = async (run) =>
       db[RUN_TRANSACTION](withAttempts(settings, run), callOptions);
     const execute = clusterExecutor(db, callOptions);
-    const send: Attempt['query'] = (text, values, map, log) => {
-      log();
-      return execute(text, values).then(map);
-    };
+    const send: SendQuery = (text, values, map) => execute(text, values).then(map);
     super('async', settings.dialect, new Session(send, transaction, settings), settings.schema);
     // Without an `await`, such a query would otherwise be dropped, and the rest of the transaction would commit.
     interceptRawQueries(this, (query) => {
@@ -120,11 +116,11 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
 
   /**
    * Defines a transaction like `db.transaction`, but `run` receives a Drizzle instance, and may await only the queries
-   * of that instance.
+   * of that instance. It must return a promise or a query.
    */
   namedTransaction<Args extends unknown[], Result>(
     name: string,
-    run: (tx: DrizzleTransaction<Tables>, ...args: Args) => Result,
+    run: (tx: DrizzleTransaction<Tables>, ...args: Args) => PromiseLike<Result>,
     options: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
     return this.$client.transaction(name, withAttempts(this.#settings, run), options);
@@ -178,14 +174,12 @@ function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOp
 
 function withAttempts<Tables extends Schema, Args extends unknown[], Result>(
   settings: Settings<Tables>,
-  run: (tx: DrizzleTransaction<Tables>, ...args: Args) => Result,
-): (sql: Sql, ...args: Args) => Promise<Awaited<Result>> {
+  run: (tx: DrizzleTransaction<Tables>, ...args: Args) => PromiseLike<Result>,
+): (sql: Sql, ...args: Args) => Promise<Result> {
   checkArgument(FUNCTION, run, 'run');
-  return async (sql, ...args): Promise<Awaited<Result>> => {
+  // Only an `async` function keeps its transaction's scope after an `await`.
+  return async (sql, ...args) => {
     const attempt = new Attempt(sql);
-    const tx = new DrizzleTransaction(attempt, settings);
-    // A run that is repeated may have changed its arguments.
-    const copyArgs = (): Args => (args.length === 0 ? args : (decodeValue(encodeValue(args, 'arguments')) as Args));
-    return (await attempt.run(() => run(tx, ...copyArgs()), types.isAsyncFunction(run))) as Awaited<Result>;
+    return await attempt.run(() => run(new DrizzleTransaction(attempt, settings), ...args));
   };
 }
