@@ -1,5 +1,4 @@
 /** Recognizes the files that undo a migration. */
-import { leadingWords, splitStatements } from '../sql/tokens.ts';
 
 /** Each pattern matches a down file. Its replacements give the keys that the up file may have. */
 const TWINS: readonly (readonly [down: RegExp, ...up: string[]])[] = [
@@ -47,11 +46,4 @@ export function mayBeDownFile(name: string, names: readonly string[]): boolean {
   if (!DOWN_WORD.test(name) || /\.up\.sql$/i.test(name)) return false;
   const numberOf = (text: string): string | undefined => /\d+(?:[._-]\d+)*/.exec(text)?.[0];
   return names.some((other) => other !== name && numberOf(other) === numberOf(name));
-}
-
-/** If such SQL may be a down migration, a warning would come too late. */
-export function removesData(sql: string): boolean {
-  return splitStatements(sql).some((text) =>
-    /^(?:drop table|delete|alter table .* drop)\b/.test(leadingWords(text, 4).join(' ')),
-  );
 }

@@ -4,12 +4,14 @@ import { readdir, readFile } from 'node:fs/promises';
 import { basename, dirname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { decodeText, PolderError } from '@polder/core/internal';
-import { createTwinTest, hasDownName, isDisputed, mayBeDownFile, removesData } from './down-files.ts';
+import { createTwinTest, hasDownName, isDisputed, mayBeDownFile } from './down-files.ts';
+import type { Doubt, FileChoices } from './migration.ts';
 import { compareNaturally, compareText, compareVersions, isOrderClear } from './order.ts';
 import { findUpSection, type UpSection } from './sections.ts';
 import { checkFile, findTool, type SqlFile } from './tools.ts';
 
-export interface FolderMigration extends UpSection {
+export interface FolderMigration extends Omit<UpSection, 'doubt'> {
+  readonly doubt?: Doubt | undefined;
   /** The file's name without `.sql` or `.up.sql`, or the name of the migration's own folder. */
   readonly name: string;
   /** The timestamp in drizzle-kit's journal. */
@@ -25,8 +27,10 @@ type Unsupported = 'numbered' | 'stray';
 
 interface Folder {
   readonly migrations: FolderMigration[];
-  /** The SQL files that are neither run nor refused, and are no down twins. */
+  /** The SQL files that are neither run nor refused, and are no down twins, unless `files` skips them. */
   readonly ignored: string[];
+  /** The names under which the migrations that `files` skips may be recorded. */
+  readonly skippedNames: string[];
   /** The whole text of each migration's file, by name. */
   readonly texts: ReadonlyMap<string, string>;
 }
@@ -42,7 +46,8 @@ interface MigrationFile extends Pick<FolderMigration, 'name' | 'when'> {
   readonly path: string;
 }
 
-type ReadFile = FolderMigration & SqlFile & { readonly text: string };
+type Entry = Omit<FolderMigration, 'doubt'> & UpSection & SqlFile & MigrationFile;
+type ReadFile = Entry & { readonly text: string };
 
 /** The nested layouts are named after the file in each migration's folder. */
 type Layout = 'journal' | 'migration.sql' | 'up.sql' | 'flat';
@@ -76,12 +81,15 @@ const AUXILIARY_FILE = /(?:\.(?:md|bak|orig)|~|_test\.go)$|\.(?:down|undo|rollba
  *
  * Throws `InvalidMigrationFolder` if the folder is missing or empty, or if one of its migrations cannot be read.
  */
-export async function readFolder(location: string | URL): Promise<Folder> {
+export async function readFolder(location: string | URL, choices: FileChoices = {}): Promise<Folder> {
   const folder = toPath(location);
   const paths = await listFolder(folder);
   const names = paths.filter((path) => !path.includes('/'));
   const { layout, files } = await listMigrations(folder, names);
-  const parsed = await parseFiles(folder, { layout, files });
+  assertFilesExist(folder, paths, choices);
+  const isKept = (path: string): boolean => choices[path] !== 'skip';
+  const { kept = [], skipped = [] } = Object.groupBy(files, ({ path }) => (isKept(path) ? 'kept' : 'skipped'));
+  const parsed = await parseFiles(folder, { layout, files: kept });
   const tool = layout === 'flat' ? findTool(parsed) : undefined;
 
   const isPrisma = names.includes(PRISMA_LOCK);
@@ -100,7 +108,7 @@ export async function readFolder(location: string | URL): Promise<Folder> {
     layout === 'journal' || isPrisma || (tool?.skipsSubfolders && path.includes('/')) ? 'ignored' : 'stray',
   );
   const isSkipped = (path: string): boolean =>
-    !(path.includes('/') ? tool?.filesInSubfolders?.test(basename(path)) : isDisputed(path));
+    !isKept(path) || !(path.includes('/') ? tool?.filesInSubfolders?.test(basename(path)) : isDisputed(path));
 
   const all = [
     ...parsed,
@@ -112,7 +120,7 @@ export async function readFolder(location: string | URL): Promise<Folder> {
   ];
   // The sort is stable, so natural order decides where the tool has no order of its own.
   const compare = layout === 'migration.sql' ? compareText : compareNaturally;
-  const sortKey = ({ name }: FolderMigration): string => (layout === 'flat' ? basename(name) : name);
+  const sortKey = ({ name }: Entry): string => (layout === 'flat' ? basename(name) : name);
   if (layout !== 'journal') all.sort((a, b) => compare(sortKey(a), sortKey(b)));
   all.sort((a, b) => tool?.compare?.(basename(a.fileName), basename(b.fileName)) ?? 0);
   const isSettled = (first: string, second: string): boolean =>
@@ -124,21 +132,36 @@ export async function readFolder(location: string | URL): Promise<Folder> {
   const runnable = all.filter(({ unsupported }) => unsupported === undefined);
   const fileNames = runnable.map(({ fileName }) => fileName);
   const migrations = all.map((file): FolderMigration => {
-    const { name, fileName, when, sql, unsupported } = file;
+    const { name, path, fileName, when, sql, unsupported } = file;
     if (unsupported !== undefined) return { name, sql, unsupported, refusal: file.refusal };
     const next = runnable[runnable.indexOf(file) + 1]?.name;
-    const isFreeForm = layout === 'flat' && tool?.compare === undefined;
     const formerName = layout === 'flat' && mayBeDownFile(fileName, fileNames) ? fileName : undefined;
-    let { refusal = checkFile(tool, file, runnable), doubt } = file;
-    if (isFreeForm) refusal ??= checkDialects(name, next);
-    if (formerName !== undefined && removesData(sql)) refusal ??= DOWN_NAME_PROBLEM;
-    if (formerName !== undefined) doubt ??= DOWN_NAME_PROBLEM;
-    if (next !== undefined && !isSettled(name, next))
-      doubt ??= `${JSON.stringify(next)} could be meant to run first. Numbers of the same length make the order clear.`;
+    let { refusal = checkFile(tool, file, runnable) } = file;
+    if (layout === 'flat' && tool?.compare === undefined) refusal ??= checkDialects(name, next);
+    const reason = [file.doubt, formerName && DOWN_NAME_PROBLEM, next && !isSettled(name, next) && explainOrder(next)]
+      .filter(Boolean)
+      .join(' Also, ');
+    const doubt = reason === '' || choices[path] === 'run' ? undefined : { path, reason };
     return { name, when, sql, refusal, doubt, formerName };
   });
-  const texts = new Map(parsed.map(({ name, text }) => [name, text]));
-  return { migrations, ignored: [...ignored, ...stray.filter(isSkipped)], texts };
+  return {
+    migrations,
+    ignored: [...ignored, ...stray.filter(isSkipped)].filter(isKept),
+    skippedNames: skipped.flatMap(({ name, path }) => [name, path]),
+    texts: new Map(parsed.map(({ name, text }) => [name, text])),
+  };
+}
+
+/** A misspelt path would leave a file running that was meant to be skipped. */
+function assertFilesExist(folder: string, paths: readonly string[], choices: FileChoices): void {
+  const unknown = Object.keys(choices).find((path) => !UP_SUFFIX.test(path) || !paths.includes(path));
+  if (unknown === undefined) return;
+  const problem = `The option files names ${JSON.stringify(unknown)}, which is not an SQL file in ${folder}`;
+  throw new PolderError('InvalidOptions', `${problem}. Give a path relative to the folder, or remove the entry.`);
+}
+
+function explainOrder(next: string): string {
+  return `${JSON.stringify(next)} runs after it, but could be meant to run first. Numbers of the same length make the order clear.`;
 }
 
 /** Of names that differ only in a last part such as `.postgres`, Pop runs only one. */
@@ -161,20 +184,20 @@ async function parseFiles(folder: string, { layout, files }: Listing): Promise<R
     const isGenerated = when !== undefined || layout === 'migration.sql';
     const kind = isGenerated ? 'generated' : WHOLE_FILE.test(path) ? 'whole' : 'sections';
     const text = await readText(join(folder, path));
-    parsed.set(name, { name, when, text, fileName: basename(path), ...findUpSection(text, kind) });
+    parsed.set(name, { name, when, path, text, fileName: basename(path), ...findUpSection(text, kind) });
   }
   return [...parsed.values()];
 }
 
 /** The SQL is a comment, which gives each such entry a digest of its own. */
-function toUnsupported(name: string, unsupported: Unsupported, layout: Layout): FolderMigration & SqlFile {
+function toUnsupported(name: string, unsupported: Unsupported, layout: Layout): Entry {
   const expected =
     layout === 'flat' ? `a ${unsupported === 'stray' ? 'top-level ' : ''}.sql file` : `a folder with ${layout}`;
   const refusal =
     unsupported === 'stray' && !name.includes('/')
       ? 'it may be a down migration, but is not the twin of an up file in a form that Polder knows. If it should run, name it like the other migrations. Otherwise move it out of the folder.'
       : `Polder cannot run it, because it is not ${expected}. Rewrite it as one, or move it out of the folder.`;
-  return { name, fileName: name, sql: `-- ${name}`, refusal, unsupported };
+  return { name, path: name, fileName: name, sql: `-- ${name}`, refusal, unsupported };
 }
 
 /** Returns the entries of drizzle-kit's journal, or null if the folder has no journal. */

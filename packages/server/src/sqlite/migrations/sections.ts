@@ -1,12 +1,11 @@
 /** Separates the up section of a migration file from the down section, which undoes it. */
 import { splitStatements, tokenize } from '../sql/tokens.ts';
-import { removesData } from './down-files.ts';
 
 export interface UpSection {
   readonly sql: string;
   /** Why the migration must not run, with the remedy. It continues the sentence "The migration NAME is refused: ". */
   readonly refusal?: string | undefined;
-  /** A warning, with the remedy. It continues the sentence "The migration NAME runs, but ". */
+  /** Why the migration runs only if the option `files` says so, with the other remedies. */
   readonly doubt?: string | undefined;
 }
 
@@ -43,9 +42,6 @@ const REPEATABLE_MARKER = /^\+?migrate\b/i;
 /** A comment that says little more than "down", as the markers of unknown tools do. The last form is tern's. */
 const UNKNOWN_MARKER =
   /^\W*(?:(?:[+@!]\w+|\w+:|goose|migrate|migration|begin|to)[\W_]*)?(?:downs?|downgrade|roll ?back|undo|revert|reverse|backwards?)(?:\s+(?:migration|section|script|sql))?\W*$|^create above \/ drop below/i;
-/** The markers of micrate, tern, MyBatis, Play and Liquibase, and the misspelt ones of goose and dbmate. */
-const FOREIGN_MARKER =
-  /^\+\w+\s+down\b|^create above|^(?!\/\*)\W*(?:downs?|rollback|undo|(?:goose|migrate)\W*down)\W*$/i;
 
 /** Returns the SQL to run. No statement is left out unless an exact marker says so. */
 export function findUpSection(sql: string, kind: FileKind): ParsedFile {
@@ -77,21 +73,14 @@ export function findUpSection(sql: string, kind: FileKind): ParsedFile {
   );
   if (kind === 'generated') return { sql: upSql, refusal: explainDoubt(doubtfulMarker, kind) };
   const upEnd = markers.find((comment) => directionOf(comment) === 'down')?.position ?? tokenCount;
-  const lookalikes = candidates.filter(
+  const lookalike = candidates.find(
     (comment) => pattern === PLAIN_MARKER && comment.position < upEnd && resemblesMarker(comment, kind),
   );
-  const hasDownMarker = markers.some((comment) => directionOf(comment) === 'down');
-  const foreignMarker = lookalikes.find(({ text }) =>
-    /^down\b/i.test(text)
-      ? !hasDownMarker || BARE_MARKER.test(marker ?? '')
-      : !hasDownMarker && FOREIGN_MARKER.test(text),
-  );
-  const removalMarker = lookalikes.find(({ offset }) => !hasDownMarker && removesData(sql.slice(offset)));
   const refusal =
-    explainDoubt(doubtfulMarker ?? foreignMarker ?? removalMarker, kind) ??
+    explainDoubt(doubtfulMarker, kind) ??
     (kind === 'whole' && pattern === PLAIN_MARKER ? undefined : checkPreamble(preamble, marker)) ??
     checkRepeatedUp(markers.map(directionOf), marker);
-  return { sql: upSql, marker, refusal, doubt: explainDoubt(lookalikes[0], kind) };
+  return { sql: upSql, marker, refusal, doubt: explainDoubt(lookalike, kind) };
 }
 
 /** Returns the whole file, and its text before each comment that may be a down marker. Releases have chosen differently. */

@@ -4,7 +4,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { queryColumn, startSingleMember } from '../cluster.test-support.ts';
 import { readFolder } from './folder.ts';
 import { planMigrations } from './migration.ts';
@@ -30,13 +30,7 @@ function writeFiles(files: Files, folder = temporaryDirectory()): string {
 async function start() {
   const db = await startSingleMember();
   await db.migrate('create table log (text)');
-  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
-  onTestFinished(() => emitWarning.mockRestore());
-  return {
-    db,
-    readLog: () => queryColumn(db, 'select text from log'),
-    listWarnings: () => emitWarning.mock.calls.map(([, options]) => (options as { code?: string }).code),
-  };
+  return { db, readLog: () => queryColumn(db, 'select text from log') };
 }
 
 const refusalOf = (name: string) => ({ code: 'MigrationRefused', message: expect.stringContaining(`"${name}"`) });
@@ -112,8 +106,9 @@ it.each<[string, Files, RegExp]>([
   ['1_a.postgres', { '1_a.postgres.up.sql': '', '1_a.sqlite3.up.sql': '' }, /another database/],
 ])('refuses only %s of %j', async (name, files, refusal) => {
   const migrations = await readMigrations(writeFiles(files));
-  expect(migrations.filter((migration) => migration.refusal !== undefined)).toMatchObject([
-    { name, refusal: expect.stringMatching(refusal) },
+  const reasons = migrations.map((each) => ({ name: each.name, reason: each.refusal ?? each.doubt?.reason }));
+  expect(reasons.filter(({ reason }) => reason !== undefined && !/^"[^"]+" runs after it/.test(reason))).toEqual([
+    { name, reason: expect.stringMatching(refusal) },
   ]);
 });
 
@@ -148,11 +143,11 @@ it('runs nothing beside a numbered file that cannot run, on every start and wher
 });
 
 it('a baseline covers the files that their tool has run', async () => {
-  const { db, readLog, listWarnings } = await start();
+  const { db, readLog } = await start();
   const folder = writeFiles({ '1_a.sql': `${log('1')}${GOOSE}`, '2_a.go': '', '3_a.sql': GOOSE + log('3') });
   await db.migrateFolder(folder, { baseline: '2_a.go' });
   await db.migrateFolder(folder);
-  expect([await readLog(), listWarnings()]).toEqual([['3'], []]);
+  expect(await readLog()).toEqual(['3']);
 });
 
 // For a file without a down section, `db.migrate` stores exactly the record that `migrateFolder` of 0.4.0 stored.
@@ -164,12 +159,12 @@ describe('a folder that 0.4.0 has applied', () => {
     { '2_a.sql': DBMATE + log('2'), '10_a.sql': DBMATE + log('10'), 'reset.sql': log('reset') },
     { '1_a.sql': log('before') + SQL_MIGRATE + log('after') },
     { 'R__a.sql': log('repeatable'), 'V1__a.sql': log('${a}') },
-  ])('opens without a warning, and runs nothing again: %j', async (files) => {
-    const { db, readLog, listWarnings } = await start();
+  ])('opens, and runs nothing again: %j', async (files) => {
+    const { db, readLog } = await start();
     await db.migrate(toList(files));
     const before = await readLog();
     await db.migrateFolder(writeFiles(files));
-    expect([await readLog(), listWarnings()]).toEqual([before, []]);
+    expect(await readLog()).toEqual(before);
   });
 });
 
@@ -177,12 +172,6 @@ it('runs the whole of an up file whose header mentions its down migration', asyn
   const { db, readLog } = await start();
   await db.migrateFolder(writeFiles({ '1_a.up.sql': `-- Up migration\n-- Down migration: see the twin\n${log('1')}` }));
   expect(await readLog()).toEqual(['1']);
-});
-
-it('warns of SQL files that the tool of the folder leaves out', async () => {
-  const { db, readLog, listWarnings } = await start();
-  await db.migrateFolder(writeFiles({ '1_a.sql': GOOSE + log('1'), 'old/2_a.sql': GOOSE + log('2') }));
-  expect([await readLog(), listWarnings()]).toEqual([['1'], ['MigrationSkipped']]);
 });
 
 it.each([
@@ -204,32 +193,58 @@ it.each([
   expect((await readMigrations(folder)).every(({ doubt }) => doubt === undefined)).toBe(isClear);
 });
 
-it.each<[Files, string]>([
-  [{ '1.2.0.sql': log('a'), '1.10.0.sql': log('b') }, 'MigrationUnclear'],
-  [{ '1_create.sql': log('a'), '1_undo_history.sql': log('b') }, 'MigrationUnclear'],
-  [{ '1.sql': `${log('a')}-- Revert\n${log('b')}` }, 'MigrationUnclear'],
-  [{ '1.sql': `${log('a')}/* rollback */\n${log('b')}` }, 'MigrationUnclear'],
-  [{ '1.sql': `-- Up\n${log('a')}-- Undo\n${log('b')}-- Down\n${log('x')}` }, 'MigrationUnclear'],
-  [{ '1.sql': log('a') + log('b'), 'seeds/dev.sql': log('x'), 'seeds/2.sql': log('x') }, 'MigrationSkipped'],
-  [{ 'V1__a.sql': log('a') + log('b'), 'seeds/dev.sql': log('x') }, 'MigrationSkipped'],
-  [{ '1.sql': log('a') + log('b'), '2.down.sql': log('x') }, 'MigrationSkipped'],
-  [{ '1/up.sql': log('a') + log('b'), '1/data.sql': log('x') }, 'MigrationSkipped'],
-])('runs %j as 0.5.0 did, with one warning', async (files, warning) => {
-  const { db, readLog, listWarnings } = await start();
-  await db.migrateFolder(writeFiles(files));
-  expect([await readLog(), listWarnings()]).toEqual([['a', 'b'], [warning]]);
+it.each<[Files, Record<string, 'run' | 'skip'>]>([
+  [{ '1.2.0.sql': log('a'), '1.10.0.sql': log('b') }, { '1.2.0.sql': 'run' }],
+  [{ '1_create.sql': log('a'), '1_undo_history.sql': log('b') }, { '1_undo_history.sql': 'run' }],
+  [{ '1_a.sql': log('a') + log('b'), '1_a_downgrade.sql': log('x') }, { '1_a_downgrade.sql': 'skip' }],
+  [{ '1.sql': `${log('a')}-- Revert\n${log('b')}` }, { '1.sql': 'run' }],
+  [{ '1.sql': `${log('a')}/* rollback */\n${log('b')}` }, { '1.sql': 'run' }],
+  [{ '1.sql': `-- Up\n${log('a')}-- Undo\n${log('b')}-- Down\n${log('x')}` }, { '1.sql': 'run' }],
+  [
+    { '1.sql': log('a') + log('b'), 'seeds/2.sql': log('x'), 'seeds/dev.sql': log('x') },
+    { 'seeds/2.sql': 'skip', 'seeds/dev.sql': 'skip' },
+  ],
+  [{ '1_a.sql': GOOSE + log('a') + log('b'), 'old/2_a.sql': GOOSE + log('x') }, { 'old/2_a.sql': 'skip' }],
+  [{ 'V1__a.sql': log('a') + log('b'), 'seeds/dev.sql': log('x') }, { 'seeds/dev.sql': 'skip' }],
+  [{ '1.sql': log('a') + log('b'), '2.down.sql': log('x') }, { '2.down.sql': 'skip' }],
+  [{ '1/up.sql': log('a') + log('b'), '1/data.sql': log('x') }, { '1/data.sql': 'skip' }],
+])('runs nothing of %j without the option that the error prints', async (contents, files) => {
+  const { db, readLog } = await start();
+  const folder = writeFiles(contents);
+  await expect(db.migrateFolder(folder)).rejects.toMatchObject({
+    code: 'MigrationRefused',
+    message: expect.stringContaining(`files: ${JSON.stringify(files)}`),
+  });
+  expect(await readLog()).toEqual([]);
+  await db.migrateFolder(folder, { files });
+  expect(await readLog()).toEqual(['a', 'b']);
+});
+
+it('a doubt refuses only a call that would run something new', async () => {
+  const { db, readLog } = await start();
+  await db.migrate(['1_a', '1_undo_a'].map((name) => ({ name, sql: log(name) })));
+  const folder = writeFiles({ '1_a.sql': log('1_a'), '1_undo_a.sql': log('1_undo_a'), 'seeds/dev.sql': log('x') });
+  await db.migrateFolder(folder);
+  writeFiles({ '2_b.sql': log('2_b') }, folder);
+  await expect(db.migrateFolder(folder)).rejects.toThrow('files: {"seeds/dev.sql":"skip"}');
+  await expect(db.migrateFolder(folder, { files: { 'seeds/dev.sql': 'run' } })).rejects.toThrow('make it a migration');
+  await expect(db.migrateFolder(folder, { files: { 'dev.sql': 'skip' } })).rejects.toMatchObject({
+    code: 'InvalidOptions',
+  });
+  await db.migrateFolder(folder, { files: { 'seeds/dev.sql': 'skip' } });
+  expect(await readLog()).toEqual(['1_a', '1_undo_a', '2_b']);
 });
 
 it.each([undefined, '1_undo_a.sql'])(
   'never runs a file that a baseline of 0.6.0 has covered (%s)',
   async (baseline) => {
-    const { db, readLog, listWarnings } = await start();
+    const { db, readLog } = await start();
     await db.migrate([
       { name: '1_a', sql: log('a') },
       { name: '1_undo_a.sql', sql: '-- 1_undo_a.sql' },
     ]);
     await db.migrateFolder(writeFiles({ '1_a.sql': log('a'), '1_undo_a.sql': log('x') }), baseline ? { baseline } : {});
-    expect([await readLog(), listWarnings()]).toEqual([['a'], []]);
+    expect(await readLog()).toEqual(['a']);
   },
 );
 

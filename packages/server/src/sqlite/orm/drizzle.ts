@@ -22,8 +22,8 @@ import {
 } from '../../base/arguments.ts';
 import { withTimeoutMs } from '../../base/duration.ts';
 import type { CallOptions } from '../../host/calls.ts';
-import type { MigrateOptions, ReplicatedSqlite, Sql, Transaction, TransactionOptions } from '../index.ts';
-import { DRIZZLE_TABLE } from '../migrations/folder-plan.ts';
+import type { ReplicatedSqlite, Sql, Transaction, TransactionOptions } from '../index.ts';
+import { DRIZZLE_TABLE, type FolderOptions } from '../migrations/folder-plan.ts';
 import { MIGRATE_FOLDER, RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { assertOutsideTransaction } from '../write/nesting.ts';
 import { Attempt } from './drizzle-attempt.ts';
@@ -50,7 +50,7 @@ export interface DrizzleOptions<Tables extends Schema = Record<string, never>>
   readonly timeout?: number | string;
 }
 
-export interface DrizzleMigrateOptions extends MigrateOptions {
+export interface DrizzleMigrateOptions extends FolderOptions {
   /** The folder that `drizzle-kit generate` writes. */
   readonly migrationsFolder: string | URL;
   /** Default: `__drizzle_migrations`. */
