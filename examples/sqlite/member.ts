@@ -13,7 +13,7 @@ const MIGRATIONS = [
   'create table totals (what text not null primary key, value integer not null)',
 ];
 // A new member must first download all documents, which can take a long time.
-for (const sql of MIGRATIONS.slice(0, Number(version))) await db.migrate(sql, { timeoutMs: 3_600_000 });
+await db.migrate(MIGRATIONS.slice(0, Number(version)), { timeoutMs: 3_600_000 });
 
 /** Old and new versions run side by side during a deployment, so writes must stay readable by all versions. */
 const add = db.transaction('add', (sql, id: number, text: Uint8Array) => {

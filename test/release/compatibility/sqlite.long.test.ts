@@ -17,7 +17,10 @@ async function expectDatabase(directory: string, { migrations, rows, insert, nex
     const named = migrations.map((sql, index) => ({ name: `named ${index}`, sql }));
     const toList = (name: string) => [...named, { name, run: async () => undefined }];
     await members[0].migrate(toList('function'), PATIENT);
-    await expect(members[0].migrate(toList('renamed'), PATIENT)).rejects.toMatchObject({ code: 'MigrationRefused' });
+    // The next release runs in another member, which has not passed the old name.
+    await expect((members[1] as ReplicatedSqlite).migrate(toList('renamed'), PATIENT)).rejects.toMatchObject({
+      code: 'MigrationRefused',
+    });
     for (const db of members) {
       for (const [query, expected] of Object.entries(rows))
         expect(await readRows(db, query), `${query} at ${db.name}`).toEqual(expected);

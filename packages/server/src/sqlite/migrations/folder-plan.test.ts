@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { readMigrationFiles } from 'drizzle-orm/migrator';
 import { expect, it } from 'vitest';
-import { DRIZZLE_TABLE, planFolder } from './folder-plan.ts';
-import type { MigrateOptions } from './migration.ts';
+import { DRIZZLE_TABLE, loadFolder } from './folder-plan.ts';
+import type { ListOptions } from './migration.ts';
 import { PlainDatabase } from './plain-database.test-support.ts';
 
 const REFUSED = { code: 'MigrationRefused' };
@@ -31,8 +31,8 @@ function open(appliedByDrizzle?: string, lineEnding?: string) {
     }))
       insert.run(hash, folderMillis);
   /** Resolves with the letters of all migrations that Polder has run. */
-  const start = async (tags: string, options: MigrateOptions = {}): Promise<string> => {
-    await database.start(await planFolder(writeFolder(tags), options, DRIZZLE_TABLE));
+  const start = async (tags: string, options: ListOptions = {}): Promise<string> => {
+    await database.start((await loadFolder({ folder: writeFolder(tags) }, DRIZZLE_TABLE)).plan(options));
     return database.column('select letter from log').join('');
   };
   return { database, start };
@@ -70,7 +70,7 @@ it("takes over Drizzle's table for a folder without a journal", async () => {
   const { database } = open('a10');
   const folder = temporaryDirectory();
   for (const letter of 'ab') writeFileSync(join(folder, `1_${letter}.sql`), toSql(letter));
-  await database.start(await planFolder(folder, {}));
+  await database.start((await loadFolder({ folder })).plan({}));
   expect(database.column('select letter from log')).toEqual(['b']);
 });
 

@@ -25,7 +25,7 @@ export interface FolderMigration extends Omit<UpSection, 'doubt'> {
 /** A `numbered` file or folder has no SQL to run, and a `stray` SQL file is outside the layout. */
 type Unsupported = 'numbered' | 'stray';
 
-interface Folder {
+export interface Folder {
   readonly migrations: FolderMigration[];
   /** The SQL files that are neither run nor refused, and are no down twins, unless `files` skips them. */
   readonly ignored: string[];

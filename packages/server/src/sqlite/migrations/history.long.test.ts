@@ -1,8 +1,10 @@
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
+import type { Kysely } from 'kysely';
 import { expect, it } from 'vitest';
 import { queryColumn, SqliteCluster, startSingleMember } from '../cluster.test-support.ts';
+import { drizzle } from '../orm/drizzle.ts';
 import { kysely, migrate as migrateKysely } from '../orm/kysely.ts';
 
 const REFUSED = { code: 'MigrationRefused', outcome: 'notApplied' };
@@ -92,4 +94,49 @@ it('a second history of Kysely is refused until its names differ', async () => {
   await expect(migrate('shop', '001_init')).rejects.toMatchObject(REFUSED);
   await migrate('shop', 'shop_001_init');
   expect(await readLog()).toEqual(['auth', 'shop']);
+});
+
+it('one call runs strings, arrays, folders and the lists of both ORMs in order, and each may grow', async () => {
+  const dataDirectory = temporaryDirectory();
+  const log = (text: string): string => `insert into log values ('${text}')`;
+  const release = async (numbers: readonly number[]): Promise<unknown[]> => {
+    const db = await startSingleMember(dataDirectory);
+    const folder = temporaryDirectory();
+    const migrationsFolder = temporaryDirectory();
+    mkdirSync(join(migrationsFolder, 'meta'));
+    const entries = numbers.map((when) => ({ tag: `d${when}`, when }));
+    writeFileSync(join(migrationsFolder, 'meta', '_journal.json'), JSON.stringify({ entries }));
+    for (const { tag } of entries) writeFileSync(join(migrationsFolder, `${tag}.sql`), log(tag));
+    for (const number of numbers) writeFileSync(join(folder, `f${number}.sql`), log(`f${number}`));
+    const toKysely = (text: string) => ({
+      up: async (tx: Kysely<{ log: { text: string } }>) => void (await tx.insertInto('log').values({ text }).execute()),
+    });
+    const migrations = Object.fromEntries(numbers.map((number) => [`k${number}`, toKysely(`k${number}`)]));
+    await db.migrate([
+      TABLE.sql,
+      numbers.map((number) => ({ name: `a${number}`, sql: log(`a${number}`) })),
+      { folder },
+      drizzle(db).migrations({ migrationsFolder }),
+      kysely(db).migrations({ provider: { getMigrations: async () => migrations } }),
+    ]);
+    const texts = await queryColumn(db, 'select text from log');
+    await db.close();
+    return texts;
+  };
+  await release([1]);
+  await release([1, 2]);
+  expect((await release([1])).join(' ')).toBe('a1 f1 d1 k1 a2 f2 d2 k2');
+});
+
+it('each list of a call has its own baseline, and names are unique across the lists', async () => {
+  const { db, readLog } = await start();
+  await db.execute(TABLE.sql);
+  const toList = (...names: string[]) => names.map((name) => ({ name, sql: `insert into log values ('${name}')` }));
+  const lists = [toList('a', 'b'), toList('m'), toList('x', 'y')];
+  const invalid = { code: 'InvalidOptions' };
+  for (const baseline of [['a', 'b'], ['unknown']])
+    await expect(db.migrate(lists, { baseline })).rejects.toMatchObject(invalid);
+  await expect(db.migrate([...lists, toList('a')])).rejects.toMatchObject(invalid);
+  await db.migrate(lists, { baseline: ['x', 'a'] });
+  expect(await readLog()).toEqual(['b', 'm', 'y']);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { hashSql } from '../sql/internal-tables.ts';
-import { type MigrateOptions, type Migration, planMigrations } from './migration.ts';
+import { type ListOptions, type Migration, planMigrations } from './migration.ts';
 import { PlainDatabase } from './plain-database.test-support.ts';
 
 const REFUSED = { code: 'MigrationRefused', outcome: 'notApplied' };
@@ -20,7 +20,7 @@ describe.each([
   ['SQL', toSql],
   ['functions', toFunction],
 ])('a list of %s', (_, create) => {
-  const list = (names: string, options: MigrateOptions = {}) =>
+  const list = (names: string, options: ListOptions = {}) =>
     planMigrations(
       names.split(' ').map((name) => create(name)),
       options,
@@ -37,15 +37,6 @@ describe.each([
     await database.start(list('a d', { replaced: { c: null } }));
     await database.start(list('a d e'));
     expect(readLog()).toBe('a b d e');
-  });
-
-  it('is refused with separate options for the missing migrations of each list', async () => {
-    const { database } = open();
-    await database.start(list('a b'), list('x'));
-    await expect(database.start(list('s'), list('x'))).rejects.toThrow(
-      /\["a","b"\] and, of another list, \["x"\].*\{"a":"NEW NAME","b":"NEW NAME"\} or, for another list,/s,
-    );
-    await database.start(list('s', { replaced: { a: 's', b: 's' } }), list('x'));
   });
 
   it('is told that a squash must also name the parts that the database lacks', async () => {
@@ -65,7 +56,7 @@ describe.each([
   });
 
   it('refuses a database that recorded a squash without one of its parts, once that part is named', async () => {
-    const squash = (options: MigrateOptions = {}) => list('s', { replaced: { a: 's', b: 's' }, ...options });
+    const squash = (options: ListOptions = {}) => list('s', { replaced: { a: 's', b: 's' }, ...options });
     const { database, readLog } = open();
     await database.start(list('a'));
     await database.start(list('s', { replaced: { a: 's' } }));
@@ -78,33 +69,48 @@ describe.each([
   it('refuses a squash under the name of its first part if the other parts are lacking', async () => {
     const { database } = open();
     await database.start(list('a'));
-    const squash = (options: MigrateOptions) =>
+    const squash = (options: ListOptions) =>
       planMigrations([create('a', log('a b'))], { replaced: { b: 'a' }, ...options });
     await expect(database.start(squash({}))).rejects.toThrow('baseline: "a"');
     await database.start(squash({ baseline: 'a' }));
   });
 
-  it('grows beside other lists, but a new list must come after them', async () => {
+  it('grows beside other lists only once all of them have been passed', async () => {
     const { database, readLog } = open();
     await database.start(list('a'), list('x'));
-    await database.start(list('a b'), list('x y'));
-    await expect(database.start(list('n'), list('a b'), list('x y'))).rejects.toMatchObject(REFUSED);
-    await database.start(list('a b'), list('x y'), list('n'));
-    expect(readLog()).toBe('a x b y n');
+    await database.start(list('a'), list('x y'));
+    await expect(database.start(list('a b'), list('x y'))).rejects.toThrow(
+      /\["x","y"\] are not listed.*db\.migrate\(\[/s,
+    );
+    await database.start([list('n'), list('a b'), list('x y')]);
+    await database.start(list('a'), list('x'));
+    expect(readLog()).toBe('a x y n b');
   });
 
-  it('misses the migrations of a list that it has absorbed', async () => {
-    const { database } = open();
-    await database.start(list('a'), list('x'));
-    await database.start(list('a x'));
-    await expect(database.start(list('a y'))).rejects.toMatchObject(REFUSED);
-  });
-
-  it('learns its members from one start without a new migration, if the history has no lists', async () => {
-    const { database, readLog } = open("insert into polder_migrations values ('a', '', null), ('x', '', null)");
-    await expect(database.start(list('a b'), list('x'))).rejects.toMatchObject(REFUSED);
-    await database.start(list('a'), list('x'));
+  it('refuses a migration that has moved to another list under a new name, in any order of calls', async () => {
+    const { database, readLog } = open();
     await database.start(list('a b'), list('x'));
+    const shop = list('a');
+    const billing = list('x moved');
+    for (const calls of [[shop, billing], [billing, shop], [[shop, billing]]])
+      await expect(database.start(...calls)).rejects.toMatchObject(REFUSED);
+    await database.start([shop, list('x moved', { replaced: { b: 'moved' } })]);
+    expect(readLog()).toBe('a b x');
+  });
+
+  it('runs nothing in a call whose later list is refused', async () => {
+    const { database, readLog } = open();
+    await database.start(list('a'), list('x'));
+    const partialSquash = list('s', { replaced: { x: 's', y: 's' } });
+    await expect(database.start([list('a b'), partialSquash])).rejects.toMatchObject(REFUSED);
+    expect(readLog()).toBe('a x');
+  });
+
+  it('ignores the records in which earlier releases stored its members', async () => {
+    const { database, readLog } = open(
+      "insert into polder_migrations values ('a', '', null), ('list:a', 'list:a', null)",
+    );
+    await database.start(list('a b'));
     expect(readLog()).toBe('b');
   });
 
@@ -126,7 +132,7 @@ describe.each([
 
   it('refuses a name that one call lists and another replaces, in either order', async () => {
     const squash = list('s', { replaced: { a: 's', x: 's' } });
-    const message = 'One call lists the migration "x", and another replaces it';
+    const message = 'One list has the migration "x", and another replaces it';
     await expect(open().database.start(squash, list('x'))).rejects.toThrow(message);
     await expect(open().database.start(list('x'), squash)).rejects.toThrow(message);
     await open().database.start(squash, squash);
@@ -152,20 +158,6 @@ it('nothing runs before late SQL that drops a table', async () => {
   const merged = planMigrations([toSql('a'), toSql('b', 'drop table log'), toSql('c')], {});
   await expect(database.start(merged)).rejects.toMatchObject(REFUSED);
   expect(readLog()).toBe('c');
-});
-
-it('a refusal names a successor, and offers it first, only if no other new migration has the same SQL', async () => {
-  const { database } = open();
-  const start = (...names: string[]) =>
-    database.start(
-      planMigrations(
-        names.map((name) => toSql(name, log('a'))),
-        {},
-      ),
-    );
-  await start('a');
-  await expect(start('b')).rejects.toThrow(/\{"a":"b"\}.*\{"a":null\}/s);
-  await expect(start('b', 'c')).rejects.toThrow('{"a":"NEW NAME"}');
 });
 
 it('an edited string is refused until the old one is declared deleted', async () => {

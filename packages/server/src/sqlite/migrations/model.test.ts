@@ -5,7 +5,8 @@
 import { DatabaseSync } from 'node:sqlite';
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../testing/seeded-random.ts';
-import { type Migration, planMigrations } from './migration.ts';
+import { loadArray, planLists } from './lists.ts';
+import type { Migration } from './migration.ts';
 import { PlainDatabase } from './plain-database.test-support.ts';
 
 const { POLDER_SEED } = process.env;
@@ -19,7 +20,7 @@ interface Entry {
   readonly isFunction: boolean;
 }
 
-/** One call of `migrate`. */
+/** One module's migrations. A release passes all its lists in one call. */
 interface List {
   readonly entries: readonly Entry[];
   readonly replaced: Readonly<Record<string, string | null>>;
@@ -68,6 +69,19 @@ class Project {
     ])();
   }
 
+  /** Moves the last migration of `from` to the end of `to`, under a new name. */
+  move(from: List, to: List): List[] {
+    const entry = from.entries.at(-1) as Entry;
+    if (from.entries.length === 1) return [from, to];
+    const successor = this.#createEntry(entry.effects);
+    const declared = this.#isCareful && { [entry.name]: successor.name };
+    const kept = Object.entries(from.replaced).filter(([, next]) => next !== entry.name);
+    return [
+      { ...from, entries: from.entries.slice(0, -1), replaced: Object.fromEntries(kept) },
+      { ...to, entries: [...to.entries, successor], replaced: { ...to.replaced, ...declared } },
+    ];
+  }
+
   #createEntry(effects: readonly number[] = [++this.#serial]): Entry {
     return { name: `m${++this.#serial}`, effects, isFunction: this.#random.chance(0.4) };
   }
@@ -92,23 +106,22 @@ class Deployment {
 
   /** Returns whether the release has started. */
   async start(release: readonly List[]): Promise<boolean> {
-    const migrate = this.#database.restart();
     const readRecords = (): unknown[] => this.#database.column('select name from polder_migrations');
-    for (const { entries, replaced, lineEnding } of release) {
-      const recordsBefore = readRecords();
-      const plan = planMigrations(
-        entries.map((entry) => toMigration(entry, lineEnding)),
-        { replaced },
-      );
-      const error: unknown = await migrate(plan).catch((thrown: unknown) => thrown);
-      if (error === undefined) this.#oracle.exec(entries.flatMap(({ effects }) => effects.map(toStatement)).join(''));
-      expect(this.#database.column(SELECT_LOG)).toEqual(this.#oracle.prepare(SELECT_LOG).all().flatMap(Object.values));
-      if (error === undefined) continue;
-      expect(error).toMatchObject({ code: 'MigrationRefused' });
-      expect(readRecords()).toEqual(recordsBefore);
-      return false;
-    }
-    return true;
+    const recordsBefore = readRecords();
+    const lists = release.map(({ entries, lineEnding }) =>
+      loadArray(entries.map((entry) => toMigration(entry, lineEnding))),
+    );
+    const replaced = Object.fromEntries(release.flatMap((list) => Object.entries(list.replaced)));
+    const error: unknown = await this.#database
+      .start(planLists(lists, { replaced }))
+      .catch((thrown: unknown) => thrown);
+    const effects = release.flatMap(({ entries }) => entries.flatMap((entry) => entry.effects));
+    if (error === undefined) this.#oracle.exec(effects.map(toStatement).join(''));
+    expect(this.#database.column(SELECT_LOG)).toEqual(this.#oracle.prepare(SELECT_LOG).all().flatMap(Object.values));
+    if (error === undefined) return true;
+    expect(error).toMatchObject({ code: 'MigrationRefused' });
+    expect(readRecords()).toEqual(recordsBefore);
+    return false;
   }
 }
 
@@ -122,7 +135,11 @@ async function play(seed: number): Promise<void> {
   for (const deployment of [production, lagging]) expect(await deployment.start(release)).toBe(true);
   for (let count = 0; count < 5; count++) {
     const previous = release;
-    release = previous.map((list) => (random.chance(0.7) ? project.change(list) : list));
+    const [first, second] = previous as [List, List?];
+    release =
+      second !== undefined && random.chance(0.3)
+        ? project.move(first, second).toReversed()
+        : previous.map((list) => (random.chance(0.7) ? project.change(list) : list));
     // The previous release starts again in a rolling deployment or a rollback.
     for (const each of [release, previous, release]) expect((await production.start(each)) || !isCareful).toBe(true);
     // This database skips releases, so it may have only a part of a squash.

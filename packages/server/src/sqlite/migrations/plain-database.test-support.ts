@@ -15,14 +15,14 @@ export class PlainDatabase {
     this.sqlite.exec(sql);
   }
 
-  /** Starts a program that makes these calls. */
-  async start(...plans: readonly MigrationPlan[]): Promise<void> {
+  /** Starts a program that makes these calls. An array is one call with several lists. */
+  async start(...plans: readonly (MigrationPlan | MigrationPlan[])[]): Promise<void> {
     const migrate = this.restart();
     for (const plan of plans) await migrate(plan);
   }
 
   /** Returns the `migrate` of a new member. */
-  restart(): (plan: MigrationPlan) => Promise<void> {
+  restart(): (plan: MigrationPlan | MigrationPlan[]) => Promise<void> {
     const { sqlite } = this;
     const migrator = new Migrator();
     const machine = {
@@ -46,7 +46,7 @@ export class PlainDatabase {
       }
     };
     const read: Rewriter['read'] = async (callback) => callback(machine);
-    return (plan) => migrator.migrate({ read, perform } as Rewriter, plan);
+    return (plan) => migrator.migrate({ read, perform } as Rewriter, [plan].flat());
   }
 
   column(query: string): unknown[] {

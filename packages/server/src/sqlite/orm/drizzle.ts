@@ -22,9 +22,10 @@ import {
 } from '../../base/arguments.ts';
 import { withTimeoutMs } from '../../base/duration.ts';
 import type { CallOptions } from '../../host/calls.ts';
-import type { ReplicatedSqlite, Sql, Transaction, TransactionOptions } from '../index.ts';
-import { DRIZZLE_TABLE, type FolderOptions } from '../migrations/folder-plan.ts';
-import { MIGRATE_FOLDER, RUN_TRANSACTION } from '../replicated-sqlite.ts';
+import type { MigrateOptions, ReplicatedSqlite, Sql, Transaction, TransactionOptions } from '../index.ts';
+import { DRIZZLE_TABLE, loadFolder } from '../migrations/folder-plan.ts';
+import { type FolderList, LOAD_LIST, type OrmList } from '../migrations/lists.ts';
+import { FILES, RUN_TRANSACTION } from '../replicated-sqlite.ts';
 import { assertOutsideTransaction } from '../write/nesting.ts';
 import { Attempt } from './drizzle-attempt.ts';
 import {
@@ -50,7 +51,7 @@ export interface DrizzleOptions<Tables extends Schema = Record<string, never>>
   readonly timeout?: number | string;
 }
 
-export interface DrizzleMigrateOptions extends FolderOptions {
+export interface DrizzleMigrateOptions extends MigrateOptions, Pick<FolderList, 'files'> {
   /** The folder that `drizzle-kit generate` writes. */
   readonly migrationsFolder: string | URL;
   /** Default: `__drizzle_migrations`. */
@@ -68,6 +69,14 @@ const OPTIONS_VALIDATOR = fields<DrizzleOptions>({
   casing: oneOf('snake_case', 'camelCase'),
   timeout: DURATION,
   timeoutMs: MILLISECONDS,
+});
+
+type DrizzleList = Omit<DrizzleMigrateOptions, keyof MigrateOptions>;
+
+const LIST_VALIDATOR = fields<DrizzleList>({
+  migrationsFolder: ANYTHING,
+  migrationsTable: WELL_FORMED_STRING,
+  files: FILES,
 });
 
 /** A Drizzle database whose writes are replicated. Created by `drizzle`. */
@@ -125,6 +134,15 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
   ): Transaction<Args, Awaited<Result>> {
     return this.$client.transaction(name, withAttempts(this.#settings, run), options);
   }
+
+  /**
+   * Returns a drizzle-kit folder as one of the lists of `db.migrate`.
+   *
+   * @param options The folder, its `files`, and the name of Drizzle's migrations table.
+   */
+  migrations(options: DrizzleList): OrmList {
+    return toList(options);
+  }
 }
 
 /**
@@ -154,11 +172,16 @@ export function drizzle<Tables extends Schema = Record<string, never>>(
  */
 export async function migrate<Tables extends Schema>(
   { $client: db }: ReplicatedDrizzle<Tables>,
-  { migrationsFolder, migrationsTable = DRIZZLE_TABLE, ...options }: DrizzleMigrateOptions,
+  { migrationsFolder, migrationsTable = DRIZZLE_TABLE, files = {}, ...options }: DrizzleMigrateOptions,
 ): Promise<void> {
   checkArgument(DATABASE_VALIDATOR, db, 'orm.$client', 'migrate(drizzle(db), { migrationsFolder })');
-  checkArgument(WELL_FORMED_STRING, migrationsTable, 'options.migrationsTable');
-  await db[MIGRATE_FOLDER](migrationsFolder, options, migrationsTable);
+  await db.migrate(toList({ migrationsFolder, migrationsTable, files }), options);
+}
+
+function toList(options: DrizzleList): OrmList {
+  checkArgument(LIST_VALIDATOR, options, 'options');
+  const { migrationsFolder: folder, migrationsTable = DRIZZLE_TABLE, files = {} } = options;
+  return { [LOAD_LIST]: () => loadFolder({ folder, files }, migrationsTable) };
 }
 
 function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOptions<Tables>): Settings<Tables> {

@@ -399,14 +399,15 @@ describe('migrate', () => {
   });
 
   it('refuses a migration that was renumbered or retitled, and a new one in a pruned list', async () => {
-    const [orm] = await startMembers((db) => kysely<Tables>(db, CONFIG));
+    // The second member stands for a release that never passes the first migration.
+    const [orm, pruned] = await startMembers((db) => kysely<Tables>(db, CONFIG));
     await migrate(orm, { provider: createProvider('3_cents') });
     const refusal = { code: 'MigrationRefused' };
     for (const name of ['4_cents', '3_to_cents', '004'])
-      await expect(migrate(orm, { provider: createProvider(name) })).rejects.toMatchObject(refusal);
+      await expect(migrate(pruned, { provider: createProvider(name) })).rejects.toMatchObject(refusal);
     await migrate(orm, { provider: createProvider('3_cents', '4_tags') });
-    await migrate(orm, { provider: createProvider('4_tags') });
-    await expect(migrate(orm, { provider: createProvider('4_tags', '5_notes') })).rejects.toMatchObject(refusal);
+    await migrate(pruned, { provider: createProvider('4_tags') });
+    await expect(migrate(pruned, { provider: createProvider('4_tags', '5_notes') })).rejects.toMatchObject(refusal);
     await migrate(orm, { provider: createProvider('3_cents', '4_tags', '5_notes') });
     expect(await readNames(orm)).toEqual(['3_cents', '4_tags', '5_notes']);
     const merged = createProvider('3_cents', '3_merged', '4_tags', '5_notes');
