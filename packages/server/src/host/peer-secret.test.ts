@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { resolveOptions } from './options.ts';
 
 const SECRET = '00112233445566778899aabbccddeeff';
@@ -28,4 +28,10 @@ test.each([
 ])('%s is refused, and not repeated in the error', (_, peerSecret, problem) => {
   expect(() => keyOf({ peerSecret })).toThrow(problem);
   expect(() => keyOf({ peerSecret })).not.toThrow('hunter2');
+});
+
+test('a stub of the simulator’s global turns off neither the secret nor the guard of the ports', () => {
+  vi.stubGlobal('polder', { expose() {}, exposeRole() {}, reached() {} });
+  onTestFinished(() => void vi.unstubAllGlobals());
+  expect(resolveOptions({ peerSecret: SECRET })).toMatchObject({ peerKey: expect.any(Buffer), trustNetwork: false });
 });

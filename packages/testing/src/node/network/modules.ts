@@ -19,7 +19,12 @@ export function createNetworkModuleFactories(
     http: () => createHttpModule(context, 'http'),
     http2: () => withStubs('node:http2', createHttp2Module(context)),
     https: () => createHttpModule(context, 'https'),
-    net: () => withStubs('node:net', createNetModule(context)),
+    net: () => {
+      const net = createNetModule(context);
+      // Polder's members need no credentials on ports that this function opens.
+      Object.defineProperty(net['createServer'], Symbol.for('polder.simulatedNetwork'), { value: true });
+      return withStubs('node:net', net);
+    },
     tls: () => withStubs('node:tls', createTlsModule(context)),
   };
 }
