@@ -35,3 +35,15 @@ test('a stub of the simulator’s global turns off neither the secret nor the gu
   onTestFinished(() => void vi.unstubAllGlobals());
   expect(resolveOptions({ peerSecret: SECRET })).toMatchObject({ peerKey: expect.any(Buffer), trustNetwork: false });
 });
+
+test('the path of a file is refused as the text of a secret, but gives its former key from inside a file', () => {
+  const path = join(temporaryDirectory(), 'the-peer-secret-of-this-cluster.txt');
+  const formerKey = keyOf({ peerSecret: path });
+  writeFileSync(path, SECRET);
+  expect(() => keyOf({ peerSecret: path })).toThrow(/is the path of a file.*write the path itself into a new file/);
+  vi.stubEnv('POLDER_PEER_SECRET', `${path}\n`);
+  expect(() => keyOf({})).toThrow('is the path of a file');
+  expect(() => keyOf({})).not.toThrow(path);
+  writeFileSync(`${path}.new`, path);
+  expect(keyOf({ peerSecret: { file: `${path}.new` } })).toEqual(formerKey);
+});

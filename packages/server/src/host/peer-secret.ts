@@ -1,6 +1,6 @@
 /** The secret that the members of a cluster share. No message may contain it. */
 import { hash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { PolderError } from '@polder/core/internal';
 import type { Validator } from '../base/arguments.ts';
 import { asError } from '../base/errors.ts';
@@ -25,6 +25,11 @@ export function findSecretInEnvironment(): PeerSecret | undefined {
 /** Returns the pre-shared key for TLS, which limits its length. Throws `InvalidOptions`. */
 export function loadPeerKey(secret: PeerSecret): Buffer {
   const text = (typeof secret === 'string' ? secret : readSecretFile(secret.file)).trim();
+  if (typeof secret === 'string' && existsSync(text)) {
+    const remedy = 'To use the content of that file, pass { file } or set POLDER_PEER_SECRET_FILE';
+    const upgrade = 'To keep the key that running members have, write the path itself into a new file, and pass that';
+    throw new PolderError('InvalidOptions', `The peer secret is the path of a file. ${remedy}. ${upgrade}.`);
+  }
   if (text.length >= MIN_LENGTH) return hash('sha256', text, 'buffer');
   const problem = `The peer secret has ${text.length} characters, but needs at least ${MIN_LENGTH}`;
   throw new PolderError('InvalidOptions', `${problem}. Create one with: openssl rand -hex 32`);
