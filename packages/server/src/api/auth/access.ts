@@ -80,7 +80,7 @@ export class AccessControl {
     const lastIndexAtStartup = host.status().lastIndex;
     tokens.onUsersChanged = () => {
       this.#startGuard.onUsersChanged();
-      // Operators can invalidate all tokens with "auth disable" and "auth enable".
+      // As in etcd, no token outlives "auth disable".
       if (!host.machine.auth.enabled) tokens.clear();
       return host.machine.appliedIndex() > lastIndexAtStartup;
     };

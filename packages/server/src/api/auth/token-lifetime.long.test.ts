@@ -1,3 +1,4 @@
+import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type Member, startMember } from '../../embed/member/member.ts';
@@ -59,4 +60,15 @@ test('a member that is three seconds behind its leader accepts a new token', asy
   network.setConditions({ delay: '3s' });
   const client = await connect(learner, await (await connect(leader)).login('ann', 'ann'));
   await expect(client.get('a').then(() => 'accepted')).resolves.toBe('accepted');
+});
+
+test('setting the same password again invalidates a user’s tokens, and admits nobody without a login', async () => {
+  const member = await start({});
+  const ann = await connect(member, await issueToken(member));
+  const anonymous = await connect(member);
+  const root = await connect(member, await anonymous.login('root', 'root'));
+  await root.call('Auth/UserChangePassword', rpc.AuthUserChangePasswordRequest, { name: 'ann', password: 'ann' });
+  await expect(ann.get('a')).rejects.toMatchObject(INVALID_TOKEN);
+  await expect(anonymous.get('a')).rejects.toThrow('user name is empty');
+  expect(await (await anonymous.loginAs('ann')).get('a')).toEqual([]);
 });
