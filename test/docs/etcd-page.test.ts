@@ -60,6 +60,8 @@ ${formatDifferences('call or field', [...RPCS, ...FIELDS])}
 
 \`polder serve\` rejects unknown flags, and has [its own](configuration.md). etcd 3.5 puts \`experimental-\` before some of these names.
 
+Environment variables begin with \`POLDER_\`, not \`ETCD_\`. A member refuses to start beside one of etcd's variables for TLS or logins, such as \`ETCD_CLIENT_CERT_AUTH\`, unless that variable is empty or false, or Polder's matching setting is given. It ignores etcd's other variables.
+
 ${formatDifferences('flag of etcd', FLAGS, '--')}
 `;
   await expect(page).toMatchFileSnapshot('../../docs/reference/etcd.md');

@@ -108,3 +108,20 @@ test('rejects a field of the wrong type, and names it', () => {
     expect(() => resolveWithFile({ ...VALID_CONFIG, ...invalidFields }), message).toThrow(message);
   }
 });
+
+test.each([
+  ['ETCD_CLIENT_CERT_AUTH', 'Set POLDER_CLIENT_CERT_AUTH instead'],
+  ['ETCD_PEER_TRUSTED_CA_FILE', 'Set POLDER_PEER_TRUSTED_CA_FILE instead'],
+  ['ETCD_AUTH_TOKEN', 'Set POLDER_AUTH_TOKEN instead'],
+  ['ETCD_AUTO_TLS', 'Set POLDER_CERT_FILE instead'],
+  ['ETCD_TLS_MIN_VERSION', 'Unset it'],
+])('refuses to start beside %s, unless it is empty or false', (variable, remedy) => {
+  const resolve = (value: string) => resolveWithFile(VALID_CONFIG, {}, { [variable]: value });
+  expect(() => resolve('true')).toThrow(new RegExp(`does not read ${variable}\\b.*${remedy}`));
+  for (const value of ['', 'false', 'FALSE', '0']) expect(resolve(value)).toEqual(resolveWithFile(VALID_CONFIG));
+});
+
+test('ignores a variable of etcd if the matching setting is given, or if it protects nothing', () => {
+  const environment = { ETCD_AUTH_TOKEN_TTL: '60', ETCD_NAME: 'other' };
+  expect(resolveWithFile({ ...VALID_CONFIG, authTokenTtl: 90 }, {}, environment).authTokenTtl).toBe(90);
+});

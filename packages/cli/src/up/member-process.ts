@@ -15,10 +15,10 @@ const PROGRAM = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 
 /**
  * Removes POLDER_ variables, so that members read only their configuration files. For example, POLDER_DATA would give
- * every member the same directory.
+ * every member the same directory. Also removes ETCD_ variables, beside some of which a member does not start.
  */
 export function memberEnvironment(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(environment).filter(([name]) => !name.startsWith('POLDER_')));
+  return Object.fromEntries(Object.entries(environment).filter(([name]) => !/^(POLDER|ETCD)_/.test(name)));
 }
 
 /** A program to run instead of `polder serve`. It exchanges IPC messages with this process. */
