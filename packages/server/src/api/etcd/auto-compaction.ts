@@ -14,7 +14,7 @@ export interface AutoCompactionOptions {
   /**
    * How much history to keep, as in etcd. With `periodic`: a duration such as `30m` or `1h30m`, or whole hours without
    * a unit. With `revision`: a number of revisions. `0` keeps everything. Default: the leader compacts the older
-   * half of the history whenever the store is above 70 % of its quota, and history takes a tenth of the quota.
+   * half of the history whenever 70 % of the quota is used, and history takes a tenth of what the registers leave of it.
    */
   readonly autoCompactionRetention?: string | number;
 }

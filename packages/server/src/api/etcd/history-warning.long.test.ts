@@ -6,11 +6,15 @@ import { HistoryWarning } from './history-warning.ts';
 
 const QUOTA_BYTES = 1_000_000;
 
-function setUp(hasRetention = false) {
+function setUp(hasRetention = false, registerBytes = 0) {
   const store = new MemoryStore();
   const warnings: { historyBytes?: number; message: string }[] = [];
+  const measureUsedBytes = () => store.status().sizeBytes + registerBytes;
   const monitor = new HistoryWarning(
-    { status: () => ({ ...store.status(), quotaBytes: QUOTA_BYTES }), versions: () => store.versions() },
+    {
+      status: () => ({ ...store.status(), quotaBytes: QUOTA_BYTES, measureUsedBytes }),
+      versions: () => store.versions(),
+    },
     { hasRetention, warn: (fields, message) => warnings.push({ ...fields, message }), signal: AbortSignal.any([]) },
   );
   /** Each put adds 100 bytes. */
@@ -33,6 +37,12 @@ test('warns once at each threshold, with the size of the history and the remedy'
   expect(warnings[0]?.message).toMatch(/50 % of the quota.*"polder compact 5001".*omit --auto-compaction-retention/);
   await putAndCheck(1_000, () => 0);
   expect(warnings).toHaveLength(2);
+});
+
+test('warns before history fills what the registers leave of the quota', async () => {
+  const { warnings, putAndCheck } = setUp(false, 600_000);
+  await putAndCheck(2_000, () => 0);
+  expect(warnings).toMatchObject([{ message: expect.stringContaining('80 % of the quota') }]);
 });
 
 test('does not warn if live data, not history, takes up most of the space', async () => {

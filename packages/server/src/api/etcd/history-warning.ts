@@ -36,10 +36,12 @@ export class HistoryWarning {
    */
   async check(): Promise<void> {
     if (this.#isScanning) return;
-    const { sizeBytes, quotaBytes, revision } = this.#store.status();
+    const { sizeBytes, quotaBytes, revision, measureUsedBytes } = this.#store.status();
+    const usedBytes = measureUsedBytes();
     const countThresholdsReached = (fraction: number): number =>
       THRESHOLDS.filter((threshold) => fraction >= threshold).length;
-    const fraction = sizeBytes / quotaBytes;
+    // The store can fill only what the registers leave of the quota.
+    const fraction = sizeBytes / Math.max(1, quotaBytes - (usedBytes - sizeBytes));
     this.#thresholdsHandled = Math.min(this.#thresholdsHandled, countThresholdsReached(fraction + HYSTERESIS));
     if (countThresholdsReached(fraction) <= this.#thresholdsHandled) return;
     this.#thresholdsHandled = countThresholdsReached(fraction);
@@ -54,7 +56,7 @@ export class HistoryWarning {
       : 'omit --auto-compaction-retention, or set it to a period such as 1h';
     this.#options.warn(
       { sizeBytes, historyBytes, quotaBytes },
-      `the data takes ${formatPercent(fraction)} of the quota, and ${formatPercent(historyBytes / sizeBytes)} of it is history; ` +
+      `the data takes ${formatPercent(usedBytes / quotaBytes)} of the quota, and ${formatPercent(historyBytes / usedBytes)} of it is history; ` +
         `writes fail once the quota is full: run "polder compact ${revision}" now, and ${retentionAdvice}`,
     );
   }

@@ -53,7 +53,7 @@ async function growUntilCompaction(currentBytes: number, startBytes: number, reg
     close: () => undefined,
   };
   const store = {
-    status: () => ({ ...status, noSpace: status.sizeBytes + registerBytes >= 1_000 }),
+    status: () => ({ ...status, measureUsedBytes: () => status.sizeBytes + registerBytes }),
     versions: () => ({ current, past: current }),
   } as unknown as Store;
   const compact = async (): Promise<void> => void (status.compactRevision = Infinity);
@@ -74,8 +74,12 @@ test.each([860, 870, 890])('%i of 1,000 current bytes are compacted before the s
   expect((await growUntilCompaction(currentBytes, 955)).compactedAtBytes).toBeLessThan(1_000);
 });
 
-test('history is compacted at once if registers fill the rest of the quota', async () => {
-  expect((await growUntilCompaction(760, 855, 130)).compactedAtBytes).toBe(870);
+test.each([
+  [760, 130, 870],
+  [10, 350, 400],
+  [10, 850, 50],
+])('history beside %i current bytes and %i of registers is compacted below %i', async (current, registers, limit) => {
+  expect((await growUntilCompaction(current, current, registers)).compactedAtBytes).toBeLessThan(limit);
 });
 
 test('a store without enough history is scanned only a few times while it fills', async () => {

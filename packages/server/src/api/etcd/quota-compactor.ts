@@ -3,8 +3,9 @@ import type { Clock } from '../../base/clock.ts';
 import type { Store } from '../../store/store.ts';
 import { measureCurrentKeys } from './current-size.ts';
 
-/** The leader compacts while the store is above the first share of its quota, and history takes the second. */
+/** The leader compacts only while the store and the registers together use more than this share of the quota. */
 const FULL_SHARE = 0.7;
+/** History must also take this share of what the registers leave of the quota. */
 const HISTORY_SHARE = 0.1;
 /** A scan that finds little history is followed by a pause of this many times its duration. */
 const PAUSE_FACTOR = 20;
@@ -22,10 +23,9 @@ export interface QuotaCompactorOptions {
 export class QuotaCompactor {
   readonly #options: QuotaCompactorOptions;
   #isBusy = false;
-  /** The last scan that found too little history. The pause after it ends at a time or at a size of the store. */
+  /** The last scan that found too little history. The pause after it ends at a time or at a usage of the quota. */
   #lastScan: {
     readonly revision: number;
-    readonly noSpace: boolean;
     readonly pauseEndsAtBytes: number;
     readonly pauseEndsAtMs: number;
   } | null = null;
@@ -50,23 +50,22 @@ export class QuotaCompactor {
 
   async #isDue(): Promise<boolean> {
     const { store, clock, signal } = this.#options;
-    const { role, sizeBytes, quotaBytes, revision, compactRevision, noSpace } = store.status();
-    if (role !== 'leader' || sizeBytes <= FULL_SHARE * quotaBytes || revision <= compactRevision) return false;
-    const minHistoryBytes = HISTORY_SHARE * quotaBytes;
+    const { role, sizeBytes, quotaBytes, revision, compactRevision, measureUsedBytes } = store.status();
+    const usedBytes = measureUsedBytes();
+    if (role !== 'leader' || usedBytes <= FULL_SHARE * quotaBytes || revision <= compactRevision) return false;
+    const minHistoryBytes = HISTORY_SHARE * Math.max(0, quotaBytes - (usedBytes - sizeBytes));
     const last = this.#lastScan;
     const startMs = clock.nowMs();
     // Deletions turn keys into history without growing the store, so even a store that does not grow is scanned again.
-    const isPausing = last !== null && startMs < last.pauseEndsAtMs && sizeBytes < last.pauseEndsAtBytes;
-    // Registers share the quota, so writes may be refused before the store has reached that size.
-    const hasBecomeFull = noSpace && last?.noSpace === false;
-    if ((isPausing && !hasBecomeFull) || revision === last?.revision) return false;
+    const isPausing = last !== null && startMs < last.pauseEndsAtMs && usedBytes < last.pauseEndsAtBytes;
+    if (isPausing || revision === last?.revision) return false;
     const maxCurrentBytes = sizeBytes - minHistoryBytes;
     if ((await measureCurrentKeys(store, maxCurrentBytes, signal)) < maxCurrentBytes) return true;
     const pauseMs = Math.max(MIN_PAUSE_MS, PAUSE_FACTOR * (clock.nowMs() - startMs));
     // The next scan must come before the store is full. One that is full already grows only by its deletions.
-    const roomBytes = sizeBytes < quotaBytes ? quotaBytes - sizeBytes : Infinity;
-    const pauseEndsAtBytes = sizeBytes + Math.min(minHistoryBytes, roomBytes) / 2;
-    this.#lastScan = { revision, noSpace, pauseEndsAtBytes, pauseEndsAtMs: clock.nowMs() + pauseMs };
+    const roomBytes = usedBytes < quotaBytes ? quotaBytes - usedBytes : Infinity;
+    const pauseEndsAtBytes = usedBytes + Math.min(minHistoryBytes, roomBytes) / 2;
+    this.#lastScan = { revision, pauseEndsAtBytes, pauseEndsAtMs: clock.nowMs() + pauseMs };
     return false;
   }
 }
