@@ -32,6 +32,8 @@ function createService(
   learners: readonly number[] = [],
 ) {
   const proposedChanges: (readonly MembershipChange[])[] = [];
+  const transfers: number[] = [];
+  const reachable = role === 'leader' ? [2, 3, ...learners] : [3];
   const learnerMembers = learners.map((id) => ({ ...createVoter(id), votes: false }));
   const configuration = {
     members: [...[1, 2, 3].map(createVoter), ...learnerMembers],
@@ -52,11 +54,11 @@ function createService(
     clusterMembers,
     member: 1,
     schedule: () => undefined,
-    transport: { probe, reachable: () => (role === 'leader' ? [2, 3, ...learners] : [3]) },
+    transport: { probe, reachable: () => reachable },
     openChannel: () => ({ send: () => undefined }),
     driver: () => ({
       status: () => status,
-      transferLeadership: () => undefined,
+      transferLeadership: (to) => void transfers.push(to),
       changeMembership: (changes) => {
         proposedChanges.push(changes);
         const [id, scriptedOutcome] = [proposedChanges.length, outcomes[proposedChanges.length - 1] ?? null];
@@ -69,7 +71,7 @@ function createService(
       },
     }),
   });
-  return { service, proposedChanges, status };
+  return { service, proposedChanges, status, transfers, reachable };
 }
 
 const shortTimeout = (): AbortSignal => AbortSignal.timeout(60);
@@ -181,4 +183,22 @@ it('a change without a leader fails with NoLeader', async () => {
   const { service, status } = createService([], 'follower');
   Object.assign(status, { leader: 0 });
   await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'NoLeader' });
+});
+
+describe.concurrent('a leadership transfer, during which the leader refuses writes,', () => {
+  it('is refused and never started if its target is not connected', async () => {
+    const { service, transfers, reachable } = createService([]);
+    reachable.pop();
+    const transfer = service.perform({ type: 'transfer', to: 3 }, AbortSignal.timeout(30_000));
+    await expect(transfer).rejects.toMatchObject({ code: 'BadTransferee' });
+    expect(transfers).toEqual([]);
+  });
+
+  it('is not repeated once its target has disconnected', async () => {
+    const { service, transfers, reachable } = createService([]);
+    const transfer = service.perform({ type: 'transfer', to: 3 }, AbortSignal.timeout(600));
+    reachable.pop();
+    await expect(transfer).rejects.toMatchObject({ code: 'Timeout' });
+    expect(transfers).toEqual([3]);
+  });
 });
