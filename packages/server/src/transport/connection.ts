@@ -4,7 +4,6 @@
  * preamble ──► hello ──► open ──► closed
  */
 import type { Socket } from 'node:net';
-import { explainTlsFailure } from '@polder/client/internal/grpc/reasons';
 import { FrameReader, MAX_FRAME_BYTES, type ReadResult } from '@polder/core/internal';
 import { CHANNELS } from '../base/channels.ts';
 import type { TransportCounters } from './counters.ts';
@@ -32,6 +31,8 @@ const TLS_HANDSHAKE_RECORD_TYPE = 0x16;
 
 export interface ConnectionOptions {
   readonly socket: Socket;
+  /** Returns why the socket's TLS handshake has failed, or null if the error has another cause. */
+  readonly explainFailure?: (error: unknown) => string | null;
   /**
    * Whether this side opened the connection. The dialling side sends its hello first, and then frames; the accepting
    * side answers only with receipts.
@@ -149,8 +150,8 @@ export class Connection {
   }
 
   #onError(error: Error): void {
-    const { logger, to } = this.#options;
-    const reason = explainTlsFailure(error);
+    const { logger, to, explainFailure } = this.#options;
+    const reason = explainFailure?.(error) ?? null;
     if (reason === null) logger.debug({ peer: to, error: error.message }, 'peer connection error');
     else logger.warn({ peer: to }, `no connection to ${to === ANY_MEMBER ? 'a peer' : `member ${to}`}: ${reason}`);
   }
@@ -170,7 +171,7 @@ export class Connection {
       if (version === null) {
         const speaksTls = this.#preamble[0] === TLS_HANDSHAKE_RECORD_TYPE;
         const hint = speaksTls
-          ? '; it uses TLS and this member does not, but all members must have the same TLS setting'
+          ? '; it uses TLS and this member does not: give all members the same peer secret, or peer certificates'
           : '';
         return this.#abort('garbage', `the other side does not speak the peer protocol${hint}`);
       }

@@ -2,8 +2,10 @@
 import { execFile, spawnSync } from 'node:child_process';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
+import tls from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, onTestFinished, test } from 'vitest';
@@ -52,7 +54,7 @@ test('members with the secret replicate, and their links show neither data nor t
 
 test.each([
   ['another secret', `${SECRET}0`, /member 2: it has another peer secret/],
-  ['no secret', undefined, /does not speak TLS/],
+  ['no secret', undefined, /it does not use the peer secret/],
 ])('a peer with %s is named, and gets no connection', async (_, peerSecret, reason) => {
   const members = await loopbackMembers(2);
   const [m1] = await Promise.all([
@@ -61,6 +63,28 @@ test.each([
   ]);
   await expect.poll(m1.readLog).toMatch(reason);
   expect(m1.leader()).toBeNull();
+});
+
+test.each(['certificates', 'nothing'])('a member with the secret and one with %s both name it', async (setting) => {
+  const authority = await TestAuthority.create(temporaryDirectory());
+  const peerTls = { ...(await authority.issue('m2')), trustedCaFile: authority.caFile };
+  const members = await loopbackMembers(2);
+  const [m1, m2] = await Promise.all([
+    start({ members, name: 'm1', peerSecret: SECRET }),
+    start({ members, name: 'm2', ...(setting === 'certificates' && { peerTls }) }),
+  ]);
+  await expect.poll(m1.readLog).toMatch(/(member 2|rejected): it does not use the peer secret/);
+  await expect.poll(m2.readLog).toContain('peer secret');
+  expect(m1.readLog() + m2.readLog()).not.toMatch(/--cacert|--cert|enable TLS/);
+});
+
+test('the secret works in a process whose default is at most TLS 1.2', async () => {
+  const { DEFAULT_MAX_VERSION } = tls;
+  tls.DEFAULT_MAX_VERSION = 'TLSv1.2';
+  onTestFinished(() => void Object.assign(tls, { DEFAULT_MAX_VERSION }));
+  const options = { members: await loopbackMembers(2), peerSecret: SECRET };
+  const [m1] = await Promise.all([start({ ...options, name: 'm1' }), start({ ...options, name: 'm2' })]);
+  expect((await m1.range({ prefix: 'card' }, PATIENT)).count).toBe(0);
 });
 
 test.runIf(spawnSync('unshare', ['--net', 'ip', 'link']).status === 0)(

@@ -46,12 +46,14 @@ interface HandshakeOptions extends Pick<TlsServerOptions, 'handshakeTimeoutMs'> 
   readonly logger: TlsLogger;
   /** Returns the code with which to reject a connection after its handshake, or null. Default: none is rejected. */
   readonly findRejectionCode?: (socket: TLSSocket) => string | null;
+  /** Default: the explanations for a port with certificates. */
+  readonly explainFailure?: (error: unknown) => string | null;
   readonly onConnection: (socket: TLSSocket) => void;
 }
 
 /** Limits the time of each handshake, and logs why one has failed. */
 export function superviseHandshakes(server: Server, options: HandshakeOptions): void {
-  const { logger, handshakeTimeoutMs, findRejectionCode, onConnection } = options;
+  const { logger, handshakeTimeoutMs, findRejectionCode, onConnection, explainFailure = explainTlsFailure } = options;
   /** Handshake timers, keyed by address, because Node does not link a TLS socket to its underlying TCP socket. */
   const handshakeTimers = new Map<string, NodeJS.Timeout>();
   const cancelHandshakeTimer = (address: string): void => {
@@ -69,7 +71,7 @@ export function superviseHandshakes(server: Server, options: HandshakeOptions): 
   });
   let lastWarningMs = Number.NEGATIVE_INFINITY;
   const logRejection = (error: { code?: string; message: string }, remote: string | undefined): void => {
-    const reason = explainTlsFailure(error);
+    const reason = explainFailure(error);
     const nowMs = performance.now();
     // A failure without a TLS reason, such as a TCP health check, gets no warning. Others get at most one a second.
     if (reason === null || nowMs - lastWarningMs < MIN_WARNING_INTERVAL_MS) {
