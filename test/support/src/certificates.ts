@@ -35,10 +35,12 @@ export class TestAuthority {
     writeFileSync(this.caFile, ca.cert);
   }
 
-  static async create(directory: string, name = 'ca'): Promise<TestAuthority> {
+  /** With `issuer`, creates an intermediate CA. */
+  static async create(directory: string, name = 'ca', issuer?: TestAuthority): Promise<TestAuthority> {
     const generated = await generate([{ name: 'commonName', value: name }], {
       keyType: 'ec',
       algorithm: 'sha256',
+      ...(issuer && { ca: issuer.#ca }),
       extensions: [
         { name: 'basicConstraints', cA: true, critical: true },
         { name: 'keyUsage', keyCertSign: true, critical: true },

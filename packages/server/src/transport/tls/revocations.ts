@@ -58,7 +58,8 @@ export class Revocations {
       if (this.#isRevoked(certificate)) return 'CERT_REVOKED';
       const child = certificate;
       const issuer = this.#authorities.find((ca) => child.checkIssued(ca) && child.verify(ca.publicKey));
-      if (issuer === undefined) return 'UNABLE_TO_GET_CRL';
+      // A trusted CA may be an intermediate one, whose issuer is not in the file.
+      if (issuer === undefined) return this.#authorities.includes(child) ? null : 'UNABLE_TO_GET_CRL';
       if (issuer.fingerprint256 === child.fingerprint256) return null;
       certificate = issuer;
     }

@@ -29,17 +29,28 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
     rejectUnauthorized: true,
     ALPNProtocols: [...protocols],
   });
+  trustIntermediateCas(server);
   // This must run before the server's own listener, which starts the handshake.
   server.prependListener('connection', () => {
     const latestCredentials = certificates.current();
-    if (latestCredentials !== activeCredentials)
-      server.setSecureContext(secureContextOptions(latestCredentials, certificates));
+    if (latestCredentials === activeCredentials) return;
+    server.setSecureContext(secureContextOptions(latestCredentials, certificates));
+    trustIntermediateCas(server);
     activeCredentials = latestCredentials;
   });
   const findRejectionCode = (socket: TLSSocket): string | null =>
     activeCredentials.ca === undefined ? null : certificates.findRejectionCode(socket.getPeerCertificate().raw);
   superviseHandshakes(server, { logger: certificates.logger, handshakeTimeoutMs, findRejectionCode, onConnection });
   return server;
+}
+
+/**
+ * Lets a chain end at any certificate in the CA file, as in etcd. Node's `tls.Server` drops the option
+ * `allowPartialTrustChain`, so this sets it on the server's context. A simulated server has no context.
+ */
+function trustIntermediateCas(server: Server): void {
+  const { _sharedCreds } = server as { _sharedCreds?: { context: { setAllowPartialTrustChain?(): void } } };
+  _sharedCreds?.context.setAllowPartialTrustChain?.();
 }
 
 interface HandshakeOptions extends Pick<TlsServerOptions, 'handshakeTimeoutMs'> {
