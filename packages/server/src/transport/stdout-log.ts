@@ -5,6 +5,8 @@
 import { writeSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
+import { isMainThread } from 'node:worker_threads';
+import { dropFailedLines } from './guard-log.ts';
 
 const STDOUT = 1;
 const MAX_QUEUED_BYTES = 1024 * 1024;
@@ -86,14 +88,15 @@ export class BoundedLog {
 let sharedLog: BoundedLog | undefined;
 
 /**
- * Returns the bounded log if stdout is a non-blocking pipe. Otherwise returns undefined, and pino's own destination
- * should be used. That applies to files, terminals, worker threads and Windows (where pipes always block). It also
- * applies if the program has replaced `process.stdout.write`.
+ * Returns the bounded log if stdout is a non-blocking pipe, or if this is a worker thread, whose `process.stdout` raises
+ * its errors in the main thread. Files, terminals and Windows (where pipes always block) get the lines through
+ * `process.stdout.write`, and so does a program that has replaced that method.
  */
-export function getStdoutLog(): BoundedLog | undefined {
+export function getStdoutLog(): { write(line: string): unknown } {
   const { stdout, platform } = process;
-  const isPipe = stdout instanceof Socket && !stdout.isTTY;
-  if (!isPipe || platform === 'win32' || stdout.write !== Socket.prototype.write) return undefined;
+  const isPipe = stdout instanceof Socket && !stdout.isTTY && platform !== 'win32';
+  const isReplaced = stdout.write !== Object.getPrototypeOf(stdout).write;
+  if (isReplaced || (isMainThread && !isPipe)) return dropFailedLines(stdout);
   if (sharedLog === undefined) {
     const log = new BoundedLog((bytes) => writeSync(STDOUT, bytes));
     process.once('exit', () => log.flushSync(EXIT_FLUSH_MS));

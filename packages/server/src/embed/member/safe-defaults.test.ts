@@ -36,7 +36,7 @@ test('a member writes its errors to stderr, and a test cluster does not', async 
   expect(write).not.toHaveBeenCalled();
   const member = await startReplicated({ stateMachine });
   await Promise.allSettled([member.stopped, member.propose(1)]);
-  expect(write).toHaveBeenCalledWith(expect.stringContaining('no price list'));
+  expect(write).toHaveBeenCalledWith(expect.stringContaining('no price list'), expect.any(Function));
 });
 
 test('a backup without the registers replaces no file, unless it is local', async () => {
