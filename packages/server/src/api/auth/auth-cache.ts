@@ -4,11 +4,10 @@
  * clients until the state machine has caught up.
  */
 
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ByteWriter, PolderError } from '@polder/core/internal';
 import { KnownUsers } from '@polder/core/kv/internal';
-import { isError } from '../../base/errors.ts';
+import { readSmallFile } from '../../storage/disk/small-files.ts';
 import { replaceFileSync } from '../../storage/disk/temporary-files.ts';
 import type { KvMachine } from '../../store/member-store.ts';
 
@@ -29,7 +28,8 @@ export class AuthCache {
 
   constructor(directory: string | null) {
     this.#directory = directory;
-    this.#cached = directory === null ? null : readCacheFile(join(directory, FILE));
+    const users = directory === null ? 'missing' : readSmallFile(join(directory, FILE), parseUsers);
+    this.#cached = users === 'missing' ? null : { users: users === 'damaged' ? null : users };
   }
 
   /**
@@ -68,12 +68,11 @@ export class AuthCache {
   }
 }
 
-function readCacheFile(path: string): { readonly users: KnownUsers | null } | null {
+function parseUsers(bytes: Uint8Array): KnownUsers | null {
   try {
-    return { users: new KnownUsers(readFileSync(path)) };
+    return new KnownUsers(bytes);
   } catch (error) {
-    if (isError(error) && 'code' in error && error.code === 'ENOENT') return null;
-    if (error instanceof PolderError) return { users: null };
+    if (error instanceof PolderError) return null;
     throw error;
   }
 }

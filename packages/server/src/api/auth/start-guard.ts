@@ -9,12 +9,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import { equalBytes, mayVote, type Network, utf8 } from '@polder/core/internal';
 import { CHANNELS } from '../../base/channels.ts';
+import { reportFailedWrite } from '../../storage/disk/small-files.ts';
 import type { KvHost, KvMachine } from '../../store/member-store.ts';
 import { AuthCache } from './auth-cache.ts';
 
 export type GuardedHost = Pick<
   KvHost,
-  'machine' | 'options' | 'status' | 'requests' | 'catchUp' | 'links' | 'internalEvents'
+  'machine' | 'options' | 'status' | 'requests' | 'catchUp' | 'links' | 'internalEvents' | 'onStopped'
 >;
 
 /** A member that finds no leader within this time after startup serves registers anyway. */
@@ -101,15 +102,16 @@ export class StartGuard {
 
   /** Called after each entry that may have changed the users. */
   onUsersChanged(): void {
-    const { machine, options } = this.#host;
+    const { machine } = this.#host;
     this.#hasSeenLogins ||= this.isCaughtUp && machine.auth.enabled;
     // During log replay, the cached users may be newer than the state machine's. Do not overwrite them.
     if (!this.isCaughtUp && this.#cache.getUsersIfNewerThan(machine.auth) !== null) return;
     try {
       this.#cache.save(machine.auth);
     } catch (error) {
-      options.logger.warn(
-        { err: error },
+      reportFailedWrite(
+        this.#host,
+        error,
         'cannot store the users; after a restart this member may reject all clients until it reaches its peers',
       );
     }

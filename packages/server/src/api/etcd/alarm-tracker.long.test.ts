@@ -1,4 +1,4 @@
-import { rm } from 'node:fs/promises';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -91,6 +91,20 @@ test('a client can raise an alarm even through a member that has missed earlier 
   await start();
   await requestAlarm(members[2], 'ACTIVATE');
   await expect.poll(tryPutOnAllMembers).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
+});
+
+test('a damaged file of alarms is reported, and one that cannot be read fails the start', async () => {
+  const lines: string[] = [];
+  const options = { dataDirectory: temporaryDirectory(), logTo: { write: (line: string) => lines.push(line) } };
+  const startAlone = () => startMember({ ...options, name: 'm1', members: MEMBERS.slice(0, 1) });
+  const path = join(options.dataDirectory, 'alarms.json');
+  await (await startAlone()).close();
+  await writeFile(path, '{');
+  await (await startAlone()).close();
+  expect(lines.join()).toContain('alarms.json is damaged');
+  await rm(path);
+  await mkdir(path);
+  await expect(startAlone()).rejects.toThrow(/Cannot read .*alarms\.json/);
 });
 
 test('a member over its quota has a NOSPACE alarm, which its peers can list but not disarm', async () => {

@@ -6,13 +6,13 @@
  * cluster until it is disarmed.
  */
 
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Network, protocolOf, utf8 } from '@polder/core/internal';
 import { CHANNELS } from '../../base/channels.ts';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { Host } from '../../host/host.ts';
 import { memberId64 } from '../../host/membership/cluster-members.ts';
+import { readSmallFile, reportFailedWrite } from '../../storage/disk/small-files.ts';
 import { replaceFileSync } from '../../storage/disk/temporary-files.ts';
 import { type CorruptionAlarms, HASH_MISMATCH_REASON } from '../../store/integrity/alarms.ts';
 import type { Alarms } from '../../store/store.ts';
@@ -37,7 +37,7 @@ interface AlarmReport {
 
 export type AlarmHost = Pick<
   Host<never, never, never, never>,
-  'options' | 'links' | 'checks' | 'onClose' | 'clusterMembers'
+  'options' | 'links' | 'checks' | 'onClose' | 'clusterMembers' | 'onStopped'
 >;
 
 /** The local conditions that raise an alarm for this member. */
@@ -143,7 +143,7 @@ export class AlarmTracker implements Alarms {
   /** Replaces and persists the alarm sets. Returns whether they changed. */
   #updateAlarms(noSpace: AlarmSet, corrupt: AlarmSet): boolean {
     if (noSpace === this.#noSpaceAlarms && corrupt === this.#corruptAlarms) return false;
-    const { logger, dataDirectory } = this.#host.options;
+    const { dataDirectory } = this.#host.options;
     this.#host.checks.onActivity();
     this.#noSpaceAlarms = noSpace;
     this.#corruptAlarms = corrupt;
@@ -152,19 +152,17 @@ export class AlarmTracker implements Alarms {
     try {
       replaceFileSync(path, JSON.stringify({ ...noSpace, corrupt }));
     } catch (error) {
-      logger.warn({ err: error }, 'cannot store the alarms; after a restart this member will ask the others');
+      reportFailedWrite(this.#host, error, 'cannot store the alarms; after a restart this member will ask the others');
     }
     return true;
   }
 
   #load(): AlarmReport | null {
-    const { dataDirectory } = this.#host.options;
-    try {
-      return dataDirectory === undefined ? null : parseAlarmReport(readFileSync(join(dataDirectory, FILE), 'utf8'));
-    } catch {
-      // The file is missing if no alarm was ever raised on this member.
-      return null;
-    }
+    const { logger, dataDirectory } = this.#host.options;
+    if (dataDirectory === undefined) return null;
+    const stored = readSmallFile(join(dataDirectory, FILE), (bytes) => parseAlarmReport(bytes.toString()));
+    if (stored === 'damaged') logger.warn(`${FILE} is damaged, so this member knows only the alarms of the others`);
+    return typeof stored === 'string' ? null : stored;
   }
 
   #broadcastReport(): void {

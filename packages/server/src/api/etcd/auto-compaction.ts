@@ -2,6 +2,7 @@
 import { PolderError } from '@polder/core/internal';
 import { parseDuration } from '@polder/resilience/duration/internal';
 import type { Host } from '../../host/host.ts';
+import { reportFailedWrite } from '../../storage/disk/small-files.ts';
 import { unwrapResponse } from '../../store/kv-errors.ts';
 import type { Store } from '../../store/store.ts';
 import { readProgress, writeProgress } from './compaction-progress.ts';
@@ -43,7 +44,7 @@ export interface Schedule {
 
 export type CompactionHost = Pick<
   Host<never, never, never, never>,
-  'options' | 'checks' | 'onClose' | 'internalEvents'
+  'options' | 'checks' | 'onClose' | 'internalEvents' | 'onStopped'
 >;
 
 /** Returns null if there is no retention to follow. Throws `InvalidOptions`. */
@@ -147,11 +148,11 @@ export function startAutoCompaction(host: CompactionHost, store: Store, options:
 }
 
 function runSchedule(host: CompactionHost, store: Store, schedule: Schedule): void {
-  const { clock, logger, dataDirectory = null } = host.options;
+  const { clock, dataDirectory = null } = host.options;
   const { checkIntervalMs } = schedule;
   const clusterId = String(store.status().clusterId);
   const closeController = new AbortController();
-  let pendingSave = Promise.resolve();
+  let pendingSave: Promise<unknown> = Promise.resolve();
   let saveCount = 0;
 
   const save = (lastCheckWallMs: number): void => {
@@ -162,7 +163,7 @@ function runSchedule(host: CompactionHost, store: Store, schedule: Schedule): vo
     pendingSave = pendingSave
       .then(() => (saveNumber === saveCount ? writeProgress(dataDirectory, progress) : undefined))
       .catch((error: unknown) =>
-        logger.warn({ err: error }, 'cannot store the progress of automatic compaction; will retry'),
+        reportFailedWrite(host, error, 'cannot store the progress of automatic compaction; will retry'),
       );
   };
 

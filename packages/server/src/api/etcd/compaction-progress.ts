@@ -1,6 +1,6 @@
 /** Stores the progress of automatic compaction, so that a member that restarts more often than its retention still compacts. */
 import { join } from 'node:path';
-import { readChecksummedJson, writeChecksummedJson } from '../../storage/disk/checksummed-json.ts';
+import { readChecksummedJson, writeChecksummedJson } from '../../storage/disk/small-files.ts';
 
 const FILE = 'auto-compaction';
 
@@ -13,7 +13,8 @@ export interface CompactionProgress {
 
 /** Returns null if the file is missing or damaged. That only delays the next compaction. */
 export function readProgress(directory: string): CompactionProgress | null {
-  return readChecksummedJson(join(directory, FILE));
+  const stored = readChecksummedJson<CompactionProgress>(join(directory, FILE));
+  return typeof stored === 'string' ? null : stored;
 }
 
 export function writeProgress(directory: string, progress: CompactionProgress): Promise<void> {

@@ -2,10 +2,9 @@
  * Remembers the commands that a member has skipped. While its log holds one, a start without that `skipEntries` would
  * apply it in the replay, or send it to a lagging member that applies it.
  */
-import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { PolderError } from '@polder/core/internal';
-import { readChecksummedJson, writeChecksummedJsonSync } from '../../storage/disk/checksummed-json.ts';
+import { readChecksummedJson, writeChecksummedJsonSync } from '../../storage/disk/small-files.ts';
 
 const FILE = 'skipped-entries';
 
@@ -25,11 +24,11 @@ export class SkippedEntries {
   checkLog(firstIndex: number): void {
     if (this.#path === null) return;
     const recorded = readChecksummedJson<number[]>(this.#path);
-    if (recorded === null && existsSync(this.#path)) {
+    if (recorded === 'damaged') {
       const remedy = 'Check that skipEntries is the same as at the last start, and then remove the file';
       throw new PolderError('DiskError', `${this.#path} is damaged, so the skipped entries are unknown. ${remedy}.`);
     }
-    this.#recorded = recorded ?? [];
+    this.#recorded = recorded === 'missing' ? [] : recorded;
     const unlisted = this.#recorded.filter((index) => index >= firstIndex && !this.#listed.includes(index));
     if (unlisted.length === 0) return;
     const problem = `This member has skipped entry ${unlisted.join(', ')}, which its log still holds`;
