@@ -198,11 +198,20 @@ describe.each(['raft', 'paxos', 'pbft'])('under %s', (consensus) => {
     expect(await kind.list(member)).toEqual(['saved']);
   });
 
-  test('a restored member stops if the others have started an empty cluster without it', async () => {
+  test('four empty members of five start no cluster without the fifth, which may be the restored one', async () => {
     const cluster = createCluster(kind, consensus, 5);
+    const timing = { ...TIMING, electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 2_000_000 };
+    const [member] = await cluster.start(cluster.names.slice(0, -1), timing);
+    await expect(member.get('words')).rejects.toThrow('Start m5');
+  });
+
+  test('a restored member stops if the others have started an empty cluster before', async () => {
+    const cluster = createCluster(kind, consensus, 5);
+    const members = await cluster.start();
+    for (const member of members) await expect.poll(() => kind.list(member), POLL).toEqual([]);
+    await members[4].close();
+    rmSync(join(cluster.directory, 'm5'), { recursive: true });
     await cluster.restore(await createBackup(kind, consensus), ['m5']);
-    const [member] = await cluster.start(cluster.names.slice(0, -1));
-    await expect.poll(() => kind.list(member), POLL).toEqual([]);
     expect(await runUntilStopped(cluster, 'm5')).toMatchObject({ code: 'DataDiffers' });
   });
 

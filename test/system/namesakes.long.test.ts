@@ -1,7 +1,7 @@
 /** A client whose address leads to another real cluster for a while. */
 import { connect } from '@polder/client';
 import { connect as connectPage } from '@polder/client/browser';
-import type { MemberOptions } from '@polder/server';
+import { LocalNetwork, type MemberOptions } from '@polder/server';
 import { failureOf } from '@polder/test-support/failure';
 import { closeMembers, startTrackedMember } from '@polder/test-support/in-process-cluster';
 import { freePort } from '@polder/test-support/ports';
@@ -28,7 +28,8 @@ async function startTwoClusters(otherOptions: Partial<MemberOptions>) {
   const start = async (port: number, options: Partial<MemberOptions>) => {
     const members = [{ name: 'm1', id: 1, clientHost: '127.0.0.1', clientPort: Number(new URL(url).port) }];
     const listenClientUrls = [`http://127.0.0.1:${port}`];
-    const member = await startTrackedMember({ name: 'm1', members, listenClientUrls, ...options });
+    const keys = options.consensus === 'pbft' && { signing: new LocalNetwork().signingKeys('m1', ['m1']) };
+    const member = await startTrackedMember({ name: 'm1', members, listenClientUrls, ...keys, ...options });
     await member.put('first', 'commit');
     return member;
   };

@@ -78,8 +78,8 @@ it('a survivor recovers alone with its whole log, and writes again only after a 
   await restarted.close();
   await restoreReplicated({ file, dataDirectory: join(directory, 'x'), name: 'x' });
   const restored = await start('x', { members: [{ name: 'x', id: 1 }] });
-  const { index, value } = await restored.proposeAt(50);
-  expect([value, index > lastIndex + 1_000_000]).toEqual([5_100, true]);
+  const { index, result } = await restored.proposeAt(50);
+  expect([result, index > lastIndex + 1_000_000]).toEqual([5_100, true]);
 });
 
 it('a new cluster starts from a backup, and knows nothing of the old members', async () => {
