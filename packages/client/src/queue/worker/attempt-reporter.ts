@@ -10,6 +10,7 @@ import { waitingSinceMs } from '../layout/entries.ts';
 import type { AttemptEnd } from '../replay/attempt-end.ts';
 import type { ClaimedJob, Outcome } from './rounds.ts';
 
+const MAX_WARNED_ID_LENGTH = 200;
 const WARNING_INTERVAL_MS = 60_000;
 
 /** When each queue may next warn, by the monotonic clock. A real process has one clock, and so has each simulated one. */
@@ -62,7 +63,8 @@ function warnOfDeadLetter({ context: { clock }, keys }: QueueScope, id: string):
   nextWarningsByClock.set(clock, nextWarnings);
   if (clock.monotonicMs() < (nextWarnings.get(keys.name) ?? -Infinity)) return;
   nextWarnings.set(keys.name, clock.monotonicMs() + WARNING_INTERVAL_MS);
-  const problem = `The job ${JSON.stringify(id)} of the queue ${JSON.stringify(keys.name)} is dead-lettered, and others may follow without a warning for a minute`;
+  const shortId = id.length > MAX_WARNED_ID_LENGTH ? `${id.slice(0, MAX_WARNED_ID_LENGTH)}…` : id;
+  const problem = `The job ${JSON.stringify(shortId)} of the queue ${JSON.stringify(keys.name)} is dead-lettered, and others may follow without a warning for a minute`;
   const remedy =
     'Read the errors with queue.failed() or `polder job get`. The option onEnd of work replaces this warning';
   process.emitWarning(`${problem}. ${remedy}.`, { code: 'DeadLetter' });
