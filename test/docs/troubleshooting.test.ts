@@ -27,6 +27,7 @@ const EXEMPT_CODES = {
     'InvalidCommand',
     'LogFailed',
     'NoOverwrite',
+    'Recovered',
     'NotDeterministic',
     'NotEmpty',
     'NothingToRetry',

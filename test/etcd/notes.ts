@@ -274,7 +274,7 @@ export const FLAGS: readonly Note[] = [
   [
     'config cluster members join data breakable consensus storage quota-bytes max-connections max-watches slow-request-ms ' +
       'auto-replace replace trust-log tunnels auto-transfer event-log stop-with-stdin signing-key-file public-keys-file ' +
-      'peer-secret-file trust-network',
+      'peer-secret-file trust-network list-is-maintained',
     'only Polder',
   ],
 ];

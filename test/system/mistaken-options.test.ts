@@ -1,13 +1,6 @@
 import { bulkhead, retry } from '@polder/resilience';
-import { startCluster } from '@polder/server';
-import { expect, onTestFinished, test, vi } from 'vitest';
-
-function collectWarnings(): string[] {
-  const warnings: string[] = [];
-  const spy = vi.spyOn(process, 'emitWarning').mockImplementation((message) => void warnings.push(String(message)));
-  onTestFinished(() => spy.mockRestore());
-  return warnings;
-}
+import { startCluster, startMember } from '@polder/server';
+import { expect, onTestFinished, test } from 'vitest';
 
 test('a policy refuses an option that it does not know, and accepts a context in their place', async () => {
   await expect(retry().run(() => 1, { timeoutMs: 1 } as never)).rejects.toMatchObject({ code: 'MISCONFIGURED' });
@@ -18,12 +11,13 @@ test("a ttl, olderThan and keepResult need a unit, and a lock's timeout names it
   const cluster = await startCluster({ members: 1 });
   onTestFinished(() => cluster.close());
   const store = cluster.client('m1');
+  await using member = await startMember({ dataDirectory: null });
   const queue = store.queue('a');
   const calls = [
     (ttl) => store.lease({ ttl }),
     (ttl) => store.lock('b', { ttl }).then((held) => held.release()),
     (ttl) => store.registers.write('a', 'b', { ttl }),
-    (ttl) => cluster.members[0].registers.write('a', 'b', { ttl }),
+    (ttl) => member.registers.write('a', 'b', { ttl }),
     (ttl) => queue.work(() => undefined, { ttl, signal: AbortSignal.abort() }),
     (keepResult) => queue.add(1, { keepResult }),
     (olderThan) => queue.discardAll({ olderThan }),

@@ -10,7 +10,11 @@ test('if a new cluster has only two of its three members up, errors say that boo
   };
   const members = await Promise.all(['a', 'b'].map((name) => startReplicated({ ...options, name })));
   for (const member of members) onTestFinished(() => member.close());
-  const expected = { code: 'NoLeader', outcome: 'notApplied', message: expect.stringContaining('needs 3 of 3') };
+  const expected = {
+    code: 'NoLeader',
+    outcome: 'notApplied',
+    message: expect.stringContaining('Start c: the first start'),
+  };
   for (const member of members) {
     await expect(member.propose(1)).rejects.toMatchObject(expected);
     await expect(member.read((state) => state)).rejects.toMatchObject(expected);

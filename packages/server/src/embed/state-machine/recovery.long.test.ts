@@ -108,8 +108,8 @@ it('a new cluster starts from a backup, and knows nothing of the old members', a
 
 it('an old member that returns after a recovery does not affect the new cluster', async () => {
   const [a, b] = await Promise.all(['a', 'b'].map((name) => start(name, { members: members.slice(0, 2) })));
-  await b.propose(1);
-  await b.propose(2);
+  await b?.propose(1);
+  await b?.propose(2);
   await stop(a, b);
   const survivor = await start('b', { recover: 'after the fire' });
   const oldMember = await start('a');

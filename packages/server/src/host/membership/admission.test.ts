@@ -175,7 +175,6 @@ describe('the admission of a peer', () => {
     const commonOptions = {
       members,
       self: { id: 1 },
-      timing: { electionTimeoutUs: 1_000_000 },
       logger,
       clock: { ...SYSTEM_CLOCK, nowMs: () => nowMs },
     };
@@ -188,7 +187,9 @@ describe('the admission of a peer', () => {
     });
     admission.checkHandshake(hello(), createGreeting('store', 1));
     expect(exchangeFrames()).toEqual([false, false]);
-    nowMs += 3_000;
+    nowMs += 3_600_000;
+    expect(exchangeFrames()).toEqual([false, false]);
+    admission.checkHandshake({ ...hello(), member: 3 }, createGreeting('store', 1));
     expect(exchangeFrames()).toEqual([true, true]);
     admission.checkHandshake({ ...hello(), member: 3 }, createGreeting('store', 1, 7));
     expect(exchangeFrames()).toEqual([false, false]);
@@ -198,13 +199,13 @@ describe('the admission of a peer', () => {
   });
 });
 
-it('rejects a greeting that lacks any field but the newest, and accepts the next', () => {
+it('rejects a greeting that lacks any field but the two newest, and accepts the next', () => {
   const greeting = createGreeting('store', 1);
-  for (let length = 0; length < greeting.length - 1; length++)
+  for (let length = 0; length < greeting.length - 2; length++)
     expect(admission.checkHandshake(hello(), greeting.subarray(0, length))).toMatchObject({ code: 'VersionMismatch' });
   admission.checkHandshake(hello(), null);
-  admission.filterFrame(2, CHANNELS.greetings, greeting.subarray(0, -2));
+  admission.filterFrame(2, CHANNELS.greetings, greeting.subarray(0, -3));
   expect([exchangeFrames(), disconnectedPeers]).toEqual([[false, false], [2]]);
-  admission.filterFrame(2, CHANNELS.greetings, greeting.subarray(0, -1));
+  admission.filterFrame(2, CHANNELS.greetings, greeting.subarray(0, -2));
   expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 1]);
 });
