@@ -68,3 +68,22 @@ test('each overdue tick of a former pattern runs, and the new pattern applies fr
   const minutes = dueTimesMs.map((ms) => (ms - START_WALL_MS) / MINUTE);
   expect([minutes, errors]).toEqual([[1, 2, 3, 4, 5, 6.25], []]);
 });
+
+test('a new pattern applies from its first takeover, although an overdue run of the former one fails for long', async () => {
+  const { store, clock } = startVirtualStore();
+  const minutes: number[] = [];
+  const runFor = async (ms: number, cron: string) => {
+    const stop = new AbortController();
+    const work = ({ dueMs }: { dueMs: number }) => {
+      if (clock.wallMs() < START_WALL_MS + 8.2 * MINUTE) throw new Error('503');
+      minutes.push((dueMs - START_WALL_MS) / MINUTE);
+    };
+    const done = store.schedule('a', work, { cron, missed: 'each', signal: stop.signal, onError() {} });
+    await clock.sleep(ms);
+    stop.abort();
+    await done;
+  };
+  await runFor(5.5 * MINUTE, '5 * * * *');
+  await runFor(5 * MINUTE, '* * * * *');
+  expect(minutes).toEqual([5, 6, 7, 8, 9, 10]);
+});
