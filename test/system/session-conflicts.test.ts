@@ -281,3 +281,17 @@ test.each(['POST', 'GET'])(
     ]);
   },
 );
+
+test.each([
+  [200, 409, null],
+  [401, 401, 'max-age=60'],
+])(
+  'after a refused save, a response with the status %i has %i, and only its own caching',
+  async (own, status, caching) => {
+    const site = await startSite({}, []);
+    await site.send((session) => (session.tries = 0));
+    const count = (session, _, response) => (response.status(own).set('cache-control', 'max-age=60'), ++session.tries);
+    const response = await site.overlap(count, (session) => (session.tries += 5));
+    expect([response.status, response.headers.get('cache-control')]).toEqual([status, caching]);
+  },
+);
