@@ -92,7 +92,10 @@ describe('under a partition', () => {
     const { minority, majority } = await partitionRegisters();
     await majority.write('key', 'right', PATIENT);
     for (const change of [() => minority.write('key', 'left', IMPATIENT), () => minority.delete('other', IMPATIENT)])
-      await expect(change()).rejects.toMatchObject({ outcome: 'unknown' });
+      await expect(change()).rejects.toMatchObject({
+        outcome: 'unknown',
+        message: expect.stringContaining('name the level'),
+      });
   });
 
   test('weak writes succeed on both sides, and reach the members of their side', async () => {

@@ -23,6 +23,8 @@ import { type ClusterView, MembershipSynchronizer } from './membership-synchroni
 import { RegisterMetrics } from './metrics.ts';
 import { formatTag } from './tag.ts';
 
+const TOO_FEW_COPIES_MESSAGE =
+  'Too few members have confirmed the write in time. It needs a majority by default. To write in a minority, name the level "eventual", and no copies.';
 const POLL_INTERVAL_MS = 20;
 /** Maximum number of requests held until a new member's registers are ready. Further requests fail immediately. */
 const MAX_HELD_REQUESTS = 1_024;
@@ -407,7 +409,9 @@ export class RegistersService {
         new RegisterError(code, 'notApplied', { reached, ...this.#explain(pendingRequest.request, code) }),
       );
     const tag = outcome.tag === null ? null : formatTag(outcome.tag);
-    pendingRequest?.reject(new RegisterError(code, 'unknown', { reached, tag }));
+    const lacksCopies = code === 'TimedOut' && pendingRequest !== undefined && 'copies' in pendingRequest.request;
+    const details = lacksCopies ? { message: TOO_FEW_COPIES_MESSAGE } : {};
+    pendingRequest?.reject(new RegisterError(code, 'unknown', { reached, tag, ...details }));
   }
 
   #fail(error: Error): void {
