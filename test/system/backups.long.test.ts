@@ -202,7 +202,7 @@ describe.each(['raft', 'paxos', 'pbft'])('under %s', (consensus) => {
     const cluster = createCluster(kind, consensus, 5);
     const timing = { ...TIMING, electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 2_000_000 };
     const [member] = await cluster.start(cluster.names.slice(0, -1), timing);
-    await expect(member.get('words')).rejects.toThrow('Start m5');
+    await expect(kind.list(member, { timeoutMs: 30_000 })).rejects.toThrow('Start m5');
   });
 
   test('a restored member stops if the others have started an empty cluster before', async () => {

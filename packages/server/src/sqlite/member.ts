@@ -60,6 +60,10 @@ export class SqliteMember implements WritingMember {
     return this.#closeController.signal;
   }
 
+  findRefusal(): Error | null {
+    return this.host.recovery.findRefusal(this.host);
+  }
+
   close(): void {
     this.#closeController.abort();
   }

@@ -87,3 +87,16 @@ it('a backup fails if its path is used by a concurrent backup, or has a stray WA
   writeFileSync(`${file}2-wal`, 'of another database');
   await expect(db.backup(`${file}2`)).rejects.toMatchObject({ code: 'NotEmpty' });
 });
+
+it('a recovered member refuses a transaction at once, and its backup can be restored', async () => {
+  const cluster = new SqliteCluster();
+  const members = await cluster.startAll();
+  await members[0].execute('create table notes as select 7');
+  await Promise.all(members.map((member) => member.close()));
+  const survivor = await cluster.start('a', { recover: true });
+  await expect(survivor.execute('delete from notes')).rejects.toMatchObject({ code: 'Recovered' });
+  const [file, dataDirectory] = [join(temporaryDirectory(), 'backup.sqlite'), temporaryDirectory()];
+  await survivor.backup(file);
+  await restoreSqlite({ file, dataDirectory });
+  expect(await queryColumn(await startSingleMember(dataDirectory), 'select * from notes')).toEqual([7]);
+});

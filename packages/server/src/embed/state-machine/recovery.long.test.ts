@@ -65,6 +65,7 @@ it('a survivor recovers alone with its whole log, and writes again only after a 
   const { lastIndex } = survivor.status();
   await survivor.close();
 
+  await (await start('a', { recover: 'a second time' })).close();
   const restarted = await start('a');
   for (const change of [
     () => restarted.propose(1),
@@ -115,4 +116,12 @@ it('an old member that returns after a recovery does not affect the new cluster'
   const oldMember = await start('a');
   await expect(oldMember.propose(20, { timeoutMs: 500 })).rejects.toThrow();
   expect([survivor.status().role, await survivor.read((total) => total)]).toEqual(['leader', 3]);
+});
+
+it('a start that recovers nothing leaves its member able to write', async () => {
+  const options = { members: members.slice(0, 1) };
+  const alone = await start('a', { ...options, recover: true });
+  await alone.propose(1);
+  await alone.close();
+  expect(await (await start('a', options)).propose(2)).toBe(3);
 });

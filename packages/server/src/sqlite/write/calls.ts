@@ -40,16 +40,18 @@ export class PendingTransactions {
   incarnation = 0;
   readonly #member: number;
   readonly #onCall: () => void;
+  readonly #findRefusal: () => Error | null;
   /** The pending calls by ascending sequence number. */
   readonly #calls = new Map<number, PendingCall>();
   #lastSequence = 0;
   #pendingBytes = 0;
   #isClosed = false;
 
-  constructor(clock: Clock, member: number, onCall: () => void) {
+  constructor(clock: Clock, member: number, onCall: () => void, findRefusal = (): Error | null => null) {
     this.#clock = clock;
     this.#member = member;
     this.#onCall = onCall;
+    this.#findRefusal = findRefusal;
   }
 
   get size(): number {
@@ -82,7 +84,8 @@ export class PendingTransactions {
 
   #add({ run, args }: Call, { signal, timeoutMs = CALL_TIMEOUT_MS }: CallOptions): Promise<RunResult> {
     assertOutsideTransaction();
-    if (this.#isClosed) throw stoppingError();
+    const refusal = this.#isClosed ? stoppingError() : this.#findRefusal();
+    if (refusal !== null) throw refusal;
     if (signal?.aborted === true) throw abortError(signal, false);
     if (this.#pendingBytes >= MAX_PENDING_BYTES) throw rejectionError('Overloaded', null);
     const sequence = ++this.#lastSequence;

@@ -48,9 +48,10 @@ export class BatchExecutor {
   constructor(member: WritingMember, lock: WriteLock) {
     this.#member = member;
     this.#lock = lock;
-    this.calls = new PendingTransactions(member.clock, member.id, () => {
+    const onCall = (): void => {
       if (!this.#isRunning) void this.#drainQueue();
-    });
+    };
+    this.calls = new PendingTransactions(member.clock, member.id, onCall, () => member.findRefusal?.() ?? null);
   }
 
   async #drainQueue(): Promise<void> {

@@ -18,6 +18,8 @@ export interface WritingMember {
   /** The state machine if it is ready to create batches, otherwise null. */
   readonly writableMachine: SqliteMachine | null;
   readonly proposalWindow?: ProposalWindow | undefined;
+  /** Returns the error for any transaction, if this member may never write. */
+  findRefusal?(): Error | null;
   /** Resolves once this member has applied the command, with whether it took effect. */
   propose(command: Uint8Array): Promise<{ readonly index: number; readonly result: boolean }>;
   /** Resolves once this member has applied everything that was committed before the call. */

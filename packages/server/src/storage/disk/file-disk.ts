@@ -33,7 +33,7 @@ import { syncDirectory } from './sync-directory.ts';
 
 type IdentityUpdate = Pick<
   Identity,
-  'number' | 'recovered' | 'isReadOnly' | 'lostSegment' | 'logEnd' | 'unusable' | 'successor'
+  'number' | 'recovered' | 'readOnlyCluster' | 'lostSegment' | 'logEnd' | 'unusable' | 'successor'
 >;
 
 const MAX_OPEN_FILES = 64;
