@@ -53,6 +53,7 @@ const CHECKPOINT_INTERVAL = 256;
 const NEW_VIEW_VOTES_MAX = 16 * 16 * 128;
 /** How many times the view timeout may double while views make no progress. */
 const MAX_BACKOFF_DOUBLINGS = 5;
+const CLUSTER_ID_RETRY_US = 100_000;
 const NEVER = Number.POSITIVE_INFINITY;
 const REPLY_TAG = PBFT_MESSAGE_TYPES.indexOf('reply');
 
@@ -347,6 +348,7 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
       this.#host.deadlineUs(),
       this.#batcher.deadlineUs,
       timekeeper?.dueUs ?? NEVER,
+      this.#awaitsClusterId ? nowUs + CLUSTER_ID_RETRY_US : NEVER,
       this.#injectedFault?.deadlineUs ?? NEVER,
     );
     world.clock.wakeAt(hasMoreWork ? 0 : dueUs);
@@ -363,6 +365,11 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
       this.#options.clients.onEvent?.({ type: wasStalled ? 'diskResumed' : 'diskStalled' });
   }
 
+  /** Only the request for the first term can carry a cluster id, so it waits until the host can draw one. */
+  get #awaitsClusterId(): boolean {
+    return this.#executor.timekeeperId === 0 && this.#options.drawClusterId?.() === null;
+  }
+
   #runTimekeeper(nowUs: number): void {
     const { member, timekeeper, stateMachine } = this.#options;
     const { active, primary, followed } = this.#host.status();
@@ -370,7 +377,7 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
     // primary only when a request times out.
     if (!active && followed === member) this.#batcher.probe();
     const isNewPrimary = active && primary === member && this.#executor.timekeeperId !== member;
-    if (isNewPrimary) this.#batcher.requestTerm(this.#executor.term + 1);
+    if (isNewPrimary && !this.#awaitsClusterId) this.#batcher.requestTerm(this.#executor.term + 1);
     const commands = timekeeper?.onTurn(nowUs, this.status(), stateMachine) ?? [];
     for (const command of commands) this.#batcher.add(nowUs, this.#nextId++, command);
   }

@@ -2,9 +2,10 @@
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { type Member, type MemberOptions, startMember } from '../../index.ts';
 import { MEMBER_NAMES, pbftOptions, publicKeys } from '../../testing/pbft.test-support.ts';
+import { Host } from '../host.ts';
 
 const TIMING = { electionTimeoutUs: 500_000, heartbeatUs: 25_000, proposalTimeoutUs: 5_000_000 };
 
@@ -132,14 +133,16 @@ it('when a PBFT member list grows, data is kept and no second cluster is bootstr
   expect(await readValue(a, 'more')).toBe('old');
 });
 
-it('three of four PBFT members wait for the fourth at their first start, and name it', async () => {
+it('three of four PBFT members wait for the fourth at their first start, name it, and commit a random id', async () => {
   const list = await createMemberList(4);
   const timing = { ...TIMING, electionTimeoutUs: 200_000, proposalTimeoutUs: 1_500_000 };
+  using hostStarts = vi.spyOn(Host, 'start');
   const startOne = ({ name }: ListedMember) => start(name, list, { ...pbftOptions(name), timing });
   const [a] = await Promise.all(list.slice(0, 3).map(startOne));
   await expect(a?.get('key')).rejects.toThrow('Start d: the first start');
   await startOne(list[3] as ListedMember);
   await expect.poll(() => a?.put('key', 'value'), { timeout: 20_000 }).toBeDefined();
+  await expect.poll(() => hostStarts.mock.settledResults[0]?.value.status().committedClusterId).toBeGreaterThan(0);
 });
 
 it('a member that lists only itself adds nobody, until it is restarted with a longer list', async () => {
