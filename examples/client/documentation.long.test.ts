@@ -1,5 +1,6 @@
 /** Checks that the code samples in the API guides compile and run against members and servers on loopback. */
 
+import { readFile } from 'node:fs/promises';
 import { freePort, loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
 import { readSamples, runSamples } from './run-samples.test-support.ts';
@@ -130,23 +131,25 @@ const status = async (headers = {}) => (await fetch('http://127.0.0.1:${port}/ad
 });
 
 it('the samples for workflows compile and behave as documented', async () => {
-  const [program = '', stepsSample, reminderSample = '', ...others] = await readSamples('guides/workflows');
+  const [reminderSample = '', ...others] = await readSamples('guides/workflows');
   expect(others).toEqual([]);
-  const endpoints = await buildClusterExpression('workflows');
-  const outputLines = await runWithStore('workflows', `{\n${program.replace("['127.0.0.1:2379']", endpoints)}}`, [
-    `await store.queue('orders').add({ cents: 5 }, { id: 'B-1' });\n${stepsSample}`,
-    "console.log('saga', (await store.get('orders/B-1')).entry?.text);",
+  // Each complete program is followed by its output.
+  const guide = await readFile(new URL('../../docs/guides/workflows.md', import.meta.url), 'utf8');
+  const blocks = [...guide.matchAll(/^```\w*\n(.*?)^```/gms)].map(([, code = '']) => code);
+  const address = "['127.0.0.1:2379']";
+  const programs = blocks.filter((code) => code.includes(address));
+  expect(programs).toHaveLength(3);
+  const files = programs.map((code, index) => [`${index}.js`, code.replace(address, 'process.env.POLDER.split(",")')]);
+  const prelude = `process.env['POLDER'] = (${await buildClusterExpression('workflows')}).join();
+  for (const index of [0, 1, 2]) await import(\`./\${index}.js\`);`;
+  const samples = [
     `await store.queue('reviews').add(0, { id: 'R', keepResult: '1h' });
     ${reminderSample.replace("'7d'", "'1s'").replace("'2d'", '100')}`,
     "console.log('review', await store.queue('reviews').result('R'));",
-  ]);
-  const expected = [
-    'please approve [ 250, 900 ]',
-    'ann approved: paid 250, paid 900',
-    'saga paid',
-    'please review R',
-    'review expired',
   ];
+  const outputLines = await runWithStore('workflows', prelude, samples, Object.fromEntries(files));
+  const documented = programs.flatMap((code) => blocks[blocks.indexOf(code) + 1]?.trim().split('\n') ?? []);
+  const expected = [...documented, 'please review R', 'review expired'];
   expect(outputLines.filter((line) => expected.includes(line))).toEqual(expected);
 });
 

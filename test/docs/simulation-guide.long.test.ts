@@ -99,7 +99,7 @@ test('the workflow sleeps for a day and times out after a week, but not if only 
   const text = formatStory(story, { members: 3, widthColumns: 2_000 });
   expect(text.match(/(?<=All members stand still for )\d+/g)).toEqual(['24', '24', '24', '24', '23']);
   expect(text).toMatch(
-    /starts sleep "patience".*stand still.*replayed after a wait.*GET \/reminder.*starts receive "approval"/s,
+    /starts sleep "grace".*stand still.*replayed after a wait.*GET \/reminder.*starts receive "approval"/s,
   );
 });
 
