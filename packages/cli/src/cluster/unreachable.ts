@@ -9,7 +9,7 @@ const MAX_REASON_CHARACTERS = 300;
 
 /** The advice for errors caused by a missing quorum. */
 export function quorumAdvice(): string {
-  return `More than half of the members must be running and connected. Check: ${polderCommand()} status`;
+  return `More than half of the members must be running and connected, and all at the first start. Check: ${polderCommand()} status`;
 }
 
 /**
