@@ -33,7 +33,7 @@ export function withUnitToMs(duration: DurationWithUnit, subject: string): numbe
   const ms = parseDurationWithUnit(duration);
   if (ms >= 0) return ms;
   const value = typeof duration === 'object' ? describeType(duration) : `"${duration}"`;
-  const example = Number.isFinite(duration) ? `"${duration}ms" or "${duration}s"` : '"1h30m"';
+  const example = typeof duration === 'number' && duration < Infinity ? `"${duration}ms" or "${duration}s"` : '"1h30m"';
   throw misuseError(
     `${subject} is ${value}. Use a unit, as in ${example}, or a Temporal.Duration without months and years.`,
   );
