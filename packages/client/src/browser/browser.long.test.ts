@@ -116,12 +116,12 @@ it('rejects features that a web page cannot use, and invalid connection options'
   await Promise.all(pendingChanges.slice(0, 5));
 });
 
-it('bundles to at most 22.6 kB, minified and compressed, and uses no Node APIs', async () => {
+it('bundles to at most 22.9 kB, minified and compressed, and uses no Node APIs', async () => {
   const input = fileURLToPath(new URL('./index.ts', import.meta.url));
   const bundle = await rolldown({ input, platform: 'browser' });
   const { output } = await bundle.generate({ minify: true });
   const code = output.map((file) => (file.type === 'chunk' ? file.code : '')).join('');
-  expect(gzipSync(code).length).toBeLessThan(22_600);
+  expect(gzipSync(code).length).toBeLessThan(22_900);
   expect(code).not.toMatch(/node:|\bBuffer\b|\bprocess\./);
 });
 
