@@ -164,10 +164,11 @@ export class Oracle {
     if (this.#flow.listRuns(action).length > 0) this.#report('Q21', end, 'that step has started');
     if (action.type === 'fanOut') {
       const results = this.#predictResults(end, action);
-      // A `fanOut` that is called after the cancellation adds no children, and has no results.
-      if (outcome.value !== undefined || this.#listChildren(action).some(({ id }) => id !== undefined))
+      // A `fanOut` that is called after the cancellation adds no children, so its results are empty.
+      const hasChildren = JSON.stringify(outcome.value) !== '[]';
+      if (hasChildren || this.#listChildren(action).some(({ id }) => id !== undefined))
         this.#flow.expectEqual('Q21', `the results of "${action.name}"`, outcome.value, results);
-      if (outcome.value !== undefined && this.#listChildren(action).some(({ id }) => id === undefined))
+      if (hasChildren && this.#listChildren(action).some(({ id }) => id === undefined))
         this.#harness.reach('a cancelled child never starts');
     }
     if (this.#cancelledCalls.length > 1) this.#harness.reach('Cancelled is thrown at several calls');
