@@ -58,7 +58,7 @@ export type UnreadMessage = {
 };
 
 /** What `get` and the lists show of a workflow. A field is missing if it would be empty. */
-export type WorkflowDetails = {
+export interface WorkflowDetails {
   /** The steps and waits that have ended in this round, oldest first. Missing unless the job is a child or has begun one. */
   readonly steps?: readonly FinishedStep[];
   /** What the job waits for. */
@@ -71,4 +71,4 @@ export type WorkflowDetails = {
   readonly round?: number;
   /** Set after `cancel` with `unwind`. */
   readonly isCancelled?: true;
-};
+}
