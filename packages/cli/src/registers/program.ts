@@ -1,5 +1,6 @@
 /** `polder read`, `write` and `registers`. Registers are separate from the store that `get` and `put` use. */
 import { existsSync, writeFileSync } from 'node:fs';
+import { withDefaultCopies } from '@polder/client/internal/default-copies';
 import type { RegisterResponse } from '@polder/client/polder';
 import { parseDuration } from '@polder/resilience/duration/internal';
 import { type Command, InvalidArgumentError, Option } from 'commander';
@@ -131,11 +132,6 @@ function addOperatorCommands(registers: Command, terminal: Terminal): void {
       for (const problem of rows.flatMap(listProblems)) terminal.progress(problem);
       if (rows.every(({ status }) => status === null)) throw await unreachableError(cluster, timeoutReason);
     });
-}
-
-// Until 0.12: members of 0.10.0 would acknowledge a write without a level from one disk.
-function withDefaultCopies<Options extends RegisterOptions>(options: Options): Options {
-  return (options.level ?? options.copies) === undefined ? { ...options, copies: 'majority' } : options;
 }
 
 function parseTtl(text: string): number {
