@@ -68,6 +68,7 @@ type CommonOptions<Result, Query, Answer> = Pick<
   | 'segmentBytes'
   | 'logRules'
   | 'drawClusterId'
+  | 'isClusterIdAwaited'
 >;
 
 export interface PbftDriverOptions<Result, Query, Answer>
@@ -367,7 +368,7 @@ export class PbftDriver<Result, Query, Answer> extends SerializableState {
 
   /** Only the request for the first term can carry a cluster id, so it waits until the host can draw one. */
   get #awaitsClusterId(): boolean {
-    return this.#executor.timekeeperId === 0 && this.#options.drawClusterId?.() === null;
+    return this.#executor.timekeeperId === 0 && this.#options.isClusterIdAwaited?.() === true;
   }
 
   #runTimekeeper(nowUs: number): void {
