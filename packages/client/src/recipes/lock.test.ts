@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { LockHandle } from '../store/types.ts';
+import { Random } from '../testing/hunt/queue/random.ts';
 import { startVirtualStore } from '../testing/virtual-store.ts';
 
 test.each([
@@ -40,4 +41,32 @@ test('a holder whose key names no number does not lower the limit', async () => 
   await store.put('a/1', '', { lease: await store.lease({ ttl: '1m' }) });
   await store.lock('a', { holders: 2, timeout: 0 });
   await expect(store.lock('a', { holders: 3, timeout: 0 })).rejects.toMatchObject({ isContended: true });
+});
+
+test('tokens rise among callers that ask for different numbers of holders', async () => {
+  const { store, clock } = startVirtualStore();
+  const random = new Random(clock);
+  const turns: { token: number; highestReleased: number }[] = [];
+  let highestReleased = 0;
+  const useLock = async (): Promise<void> => {
+    await clock.sleep(random.between(0, 12_000));
+    const lock = await store.lock('a', { holders: random.between(1, 3) });
+    turns.push({ token: lock.token, highestReleased });
+    await clock.sleep(random.between(100, 200));
+    highestReleased = Math.max(highestReleased, lock.token);
+    await lock.release();
+  };
+  await Promise.all(Array.from({ length: 100 }, useLock));
+  expect(turns.filter((turn) => turn.token <= turn.highestReleased)).toEqual([]);
+  expect(new Set(turns.map(({ token }) => token)).size).toBe(100);
+});
+
+test('several holders of one number have the create revisions of their keys as tokens', async () => {
+  const { store, clock } = startVirtualStore();
+  const [first] = await Promise.all([store.lock('a', { holders: 2 }), store.lock('a', { holders: 2 })]);
+  const waiting = store.lock('a', { holders: 2 });
+  await clock.sleep(100);
+  const { entries } = await store.range({ prefix: 'a/' });
+  await first.release();
+  expect((await waiting).token).toBe(Math.max(...entries.map(({ createRevision }) => createRevision)));
 });

@@ -5,8 +5,9 @@ import { checkOptions } from '../support/options.ts';
 import { TRY_ONCE_TIMEOUT_MS } from '../support/timing.ts';
 import { checkName } from './shared/arguments.ts';
 import { type RecipeContext } from './shared/context.ts';
+import { formatHolders } from './shared/holders.ts';
 import { DEFAULT_TTL } from './shared/leases.ts';
-import { acquire, acquireTimeoutError, formatHolders } from './shared/waiter.ts';
+import { acquire, acquireTimeoutError } from './shared/waiter.ts';
 
 /** Implements `Store.lock`. */
 export async function lock(

@@ -1,6 +1,6 @@
 /** The dead-letter list of a queue. A dead letter is the stored record of a failed job. */
 
-import { del, get, getWithLimits, type Operation } from '../../store/operations.ts';
+import { del, get, getWithLimits, type Operation, when } from '../../store/operations.ts';
 import type { BulkOptions, Entry } from '../../store/types.ts';
 import { abortError } from '../../support/deadline.ts';
 import { withUnitToMs } from '../../support/duration.ts';
@@ -10,7 +10,7 @@ import { buildDeadLetterReads, deadLetterKey, type FailedJob, parseDeadLetter } 
 import { formatHandle, type Handle } from '../layout/handles.ts';
 import { prefixEnd } from '../layout/keys.ts';
 import { type QueuedJob, storeJobs } from '../layout/new-jobs.ts';
-import { chunk, compare, isUnchanged, packOperations, takeBatch, when } from '../layout/transactions.ts';
+import { chunk, compare, isUnchanged, packOperations, takeBatch } from '../layout/transactions.ts';
 import { migrateOldJobs } from '../old-formats/old-jobs.ts';
 import { reportRemoval, reportRetry } from '../waits/endings.ts';
 import type { Page } from './lookup.ts';

@@ -1,11 +1,11 @@
 /** Stores the cancellation of `cancel` with `unwind` (Q21 in SPEC.md). The job's next replay throws it. */
-import { del, getWithLimits, put } from '../../store/operations.ts';
+import { del, getWithLimits, put, when } from '../../store/operations.ts';
 import { Backoff } from '../../support/backoff.ts';
 import type { CallScope } from '../call-scope.ts';
 import { hasStartedNoStep, parseEntry, putEntry } from '../layout/entries.ts';
 import { toGuardedLane } from '../layout/keys.ts';
 import { rewriteRecord } from '../layout/payloads.ts';
-import { chunk, isUnchanged, takeBatch, when } from '../layout/transactions.ts';
+import { chunk, isUnchanged, takeBatch } from '../layout/transactions.ts';
 import { putAlert } from '../waits/endings.ts';
 import { CONFLICT_BACKOFF } from '../waits/messages.ts';
 import { readUnfinishedJobs, type UnfinishedJob } from '../waits/records.ts';

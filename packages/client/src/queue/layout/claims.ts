@@ -11,7 +11,7 @@
  * A job whose payload has been deleted is finished. Such a job needs a marker only if it belongs to a group (jobs that
  * share a `key` and a concurrency limit; see groups.ts).
  */
-import { del, key, type Operation, put } from '../../store/operations.ts';
+import { del, key, type Operation, put, when } from '../../store/operations.ts';
 import type { Entry } from '../../store/types.ts';
 import {
   deleteJob,
@@ -28,7 +28,6 @@ import { releaseSlot } from './groups.ts';
 import { type QueueKeys, toGuardedLane } from './keys.ts';
 import { parseObject } from './payloads.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
-import { when } from './transactions.ts';
 
 export interface ListedJob {
   readonly entry: JobEntry;

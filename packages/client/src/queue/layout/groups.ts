@@ -5,11 +5,10 @@
  * Invariant: if a group has both a backlog and a free slot, then either a wake-up exists or an admitted job is still
  * unfinished. In both cases, some worker will run the admission (Q8 in SPEC.md).
  */
-import { type Comparison, type Condition, key, type Operation, put } from '../../store/operations.ts';
+import { type Comparison, type Condition, key, type Operation, put, when } from '../../store/operations.ts';
 import { type JobEntry, putEntry } from './entries.ts';
 import type { QueueKeys } from './keys.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
-import { when } from './transactions.ts';
 
 /** The maximum value of `add`'s `concurrency` option. */
 export const MAX_GROUP_CONCURRENCY = 100;

@@ -4,23 +4,13 @@
  */
 
 import { type RecipeContext, retryUntilAnswered } from '../../recipes/shared/context.ts';
-import { type Comparison, type Condition, key, type Operation, type Step, spanOf } from '../../store/operations.ts';
+import { type Comparison, type Condition, key, type Operation, spanOf, when } from '../../store/operations.ts';
 import type { Entry, RangeResult, Span } from '../../store/types.ts';
 
 /** Maximum bytes in a transaction of several jobs. The request size limit is 1.5 MiB. */
 export const MAX_BATCH_BYTES = 1_000_000;
 const MAX_FLAT_OPERATIONS = 16;
 export const MAX_READS = 128;
-
-/** Builds a nested transaction. */
-export function when(
-  conditions: readonly Condition[],
-  success: readonly Operation[],
-  failure: readonly Operation[] = [],
-): Operation {
-  const step: Step = { operation: true, type: 'txn', when: conditions, success, failure };
-  return step;
-}
 
 /**
  * Packs n operations into √n unconditional nested transactions. etcd adds up the lengths of the operation lists along

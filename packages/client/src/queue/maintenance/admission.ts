@@ -5,7 +5,7 @@
  */
 
 import { type RecipeContext, retryUntilAnswered } from '../../recipes/shared/context.ts';
-import { type Condition, del, get, type Operation } from '../../store/operations.ts';
+import { type Condition, del, get, type Operation, when } from '../../store/operations.ts';
 import type { Entry, RangeResult } from '../../store/types.ts';
 import { createCallScope } from '../call-scope.ts';
 import { assertInvariant } from '../invariant.ts';
@@ -14,7 +14,7 @@ import { type JobEntry, parseEntry, putEntry, putNewSortKey } from '../layout/en
 import { parseSlotsInUse, putSlotsInUse, putWakeUp, type WakeUp } from '../layout/groups.ts';
 import type { QueueKeys } from '../layout/keys.ts';
 import { parseTimestamp, type SortKeyGenerator } from '../layout/sort-keys.ts';
-import { chunk, isUnchanged, packOperations, when } from '../layout/transactions.ts';
+import { chunk, isUnchanged, packOperations } from '../layout/transactions.ts';
 import { convertSlotLists } from '../old-formats/slot-lists.ts';
 
 /**

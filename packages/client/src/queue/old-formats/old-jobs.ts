@@ -3,7 +3,7 @@
  * read. So a crash loses nothing, and other migrations may run meanwhile.
  */
 
-import { get, getWithLimits, key, type Operation, put } from '../../store/operations.ts';
+import { get, getWithLimits, key, type Operation, put, when } from '../../store/operations.ts';
 import type { RangeResult } from '../../store/types.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
 import { Semaphore } from '../../support/semaphore.ts';
@@ -13,7 +13,7 @@ import { createJob, encodeName, type JobEntry, parseEntry, putEntry, putWaiting 
 import { putWakeUp } from '../layout/groups.ts';
 import { decodeRecord } from '../layout/payloads.ts';
 import { parseDueMs, type SortKeyGenerator } from '../layout/sort-keys.ts';
-import { MAX_BATCH_BYTES, packOperations, takeBatch, when } from '../layout/transactions.ts';
+import { MAX_BATCH_BYTES, packOperations, takeBatch } from '../layout/transactions.ts';
 import { OldKeys } from './old-keys.ts';
 import {
   belongsToNestedQueue,

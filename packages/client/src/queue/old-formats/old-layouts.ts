@@ -9,13 +9,14 @@ import {
   key,
   type Operation,
   put,
+  when,
 } from '../../store/operations.ts';
 import type { BasicStore, Entry } from '../../store/types.ts';
 import type { CallScope } from '../call-scope.ts';
 import { markerKey, parseWorkerName } from '../layout/claims.ts';
 import { type Payload, parseObject } from '../layout/payloads.ts';
 import { extractSortKey, formatTime, parseTimestamp } from '../layout/sort-keys.ts';
-import { chunk, isUnchanged, when } from '../layout/transactions.ts';
+import { chunk, isUnchanged } from '../layout/transactions.ts';
 import { OldKeys } from './old-keys.ts';
 import { readInPages } from './pages.ts';
 

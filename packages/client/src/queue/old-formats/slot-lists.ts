@@ -5,14 +5,14 @@
  * ../SPEC.md). The holders that wait are rewritten together with the list.
  */
 
-import { del, get, getWithLimits, type Operation } from '../../store/operations.ts';
+import { del, get, getWithLimits, type Operation, when } from '../../store/operations.ts';
 import type { Entry } from '../../store/types.ts';
 import type { CallScope } from '../call-scope.ts';
 import { parseOpenClaims } from '../layout/claims.ts';
 import { encodeName, type JobEntry, parseEntry, putEntry } from '../layout/entries.ts';
 import { hasSlotList, putSlotsInUse, putWakeUp } from '../layout/groups.ts';
 import { extractSortKey } from '../layout/sort-keys.ts';
-import { chunk, compare, isEmpty, isUnchanged, packOperations, when } from '../layout/transactions.ts';
+import { chunk, compare, isEmpty, isUnchanged, packOperations } from '../layout/transactions.ts';
 import { migrateOldJobs } from './old-jobs.ts';
 import { mayBeNestedQueue, OldKeys } from './old-keys.ts';
 import { readInPages } from './pages.ts';

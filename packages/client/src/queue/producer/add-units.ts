@@ -2,11 +2,11 @@
  * An id stays taken while its job exists or its result is kept, even after its dedup key has expired (Q1 in SPEC.md). A
  * batch of adds checks that in nested transactions, whose conditions do not add up toward the limit of 128.
  */
-import { get, type Operation, put } from '../../store/operations.ts';
+import { get, type Operation, put, when } from '../../store/operations.ts';
 import type { Lease } from '../../store/types.ts';
 import { storeJobs } from '../layout/new-jobs.ts';
 import type { SortKeyGenerator } from '../layout/sort-keys.ts';
-import { chunk, isEmpty, packOperations, when } from '../layout/transactions.ts';
+import { chunk, isEmpty, packOperations } from '../layout/transactions.ts';
 import { listIdHolders } from './id-expiry.ts';
 import type { AddRequest } from './producer.ts';
 

@@ -3,14 +3,14 @@
  * leases, so a lease of a day never ends in a cluster that is deployed daily.
  */
 import type { RecipeContext } from '../../recipes/shared/context.ts';
-import { del, get, getWithLimits } from '../../store/operations.ts';
+import { del, get, getWithLimits, when } from '../../store/operations.ts';
 import type { BasicStore, Entry, RequestOptions, Span } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
 import { idPrefix } from '../layout/entries.ts';
 import { prefixEnd, type QueueKeys } from '../layout/keys.ts';
 import { isExpiredResult, resultPrefix } from '../layout/results.ts';
 import { parseTimestamp } from '../layout/sort-keys.ts';
-import { chunk, isUnchanged, packOperations, readInBatches, when } from '../layout/transactions.ts';
+import { chunk, isUnchanged, packOperations, readInBatches } from '../layout/transactions.ts';
 import { isOldSortKey } from '../old-formats/old-keys.ts';
 
 /** A day, and an hour for sharing a lease and for the skew of clocks. */

@@ -4,7 +4,7 @@
  * so each write names the version that it overwrites, and a `Change` is applied anew after a conflict.
  */
 import { type RecipeContext, retryUntilAnswered } from '../../recipes/shared/context.ts';
-import { type Condition, del, get, type Operation, put } from '../../store/operations.ts';
+import { type Condition, del, get, type Operation, put, when } from '../../store/operations.ts';
 import { transact } from '../../store/transact.ts';
 import type { Entry, Transaction } from '../../store/types.ts';
 import { Backoff } from '../../support/backoff.ts';
@@ -13,7 +13,7 @@ import { FinalError, finalMisuseError } from '../final-error.ts';
 import { countAttempts, forgiveAttempts, type JobEntry, parseOriginalSortKey } from '../layout/entries.ts';
 import { GUARD, parseLaneSuffix } from '../layout/keys.ts';
 import { findLane, type Payload, parseRecord, rewriteRecord } from '../layout/payloads.ts';
-import { compare, packOperations, when } from '../layout/transactions.ts';
+import { compare, packOperations } from '../layout/transactions.ts';
 import {
   createWorkflow,
   findEntry,

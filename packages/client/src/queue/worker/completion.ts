@@ -1,9 +1,9 @@
 /** Builds the ack of a job whose handler has ended it. */
+import { when } from '../../store/operations.ts';
 import type { QueueScope } from '../call-scope.ts';
 import { countAttempts, jobExists } from '../layout/entries.ts';
 import { findAddOrder, parseRecord } from '../layout/payloads.ts';
 import { putResult } from '../layout/results.ts';
-import { when } from '../layout/transactions.ts';
 import { abandonChildren, hasResult, reportRemoval, reportToParent } from '../waits/endings.ts';
 import type { ClaimedJob, Outcome } from './rounds.ts';
 
