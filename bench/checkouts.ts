@@ -4,6 +4,7 @@
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 
 export interface ComparisonOptions {
   /**
@@ -48,6 +49,11 @@ export async function runAlternating<Result>(options: ComparisonOptions): Promis
 /** Returns the absolute paths of this checkout and of the other, if any. */
 export function listCheckouts(otherCheckout: string | null): string[] {
   return [resolve(import.meta.dirname, '..'), ...(otherCheckout === null ? [] : [resolve(otherCheckout)])];
+}
+
+/** Loads the client by its path, so that `--against` runs another checkout's client under the same workload. */
+export function importClient(checkout = resolve(import.meta.dirname, '..')): Promise<typeof import('@polder/client')> {
+  return import(pathToFileURL(resolve(checkout, 'packages/client/dist/index.js')).href);
 }
 
 export function nextMessage(child: ChildProcess): Promise<unknown> {

@@ -19,6 +19,8 @@ export interface BenchOptions {
   /** Filters for `queue`: worker configurations such as `16x1`, and job durations. */
   readonly shapes: readonly string[];
   readonly jobMs: readonly string[];
+  /** The number of Polder's members in `queue`. */
+  readonly members: number;
   /**
    * The numbers of keys or watches for the `size` and `registers` benchmarks, or the numbers of queues for `queue-count`.
    * Empty means the defaults.
@@ -46,6 +48,7 @@ export function parseOptions(args: readonly string[]): { names: string[]; option
       row: { type: 'string', multiple: true, default: [] },
       shape: { type: 'string', multiple: true, default: [] },
       'job-ms': { type: 'string', multiple: true, default: [] },
+      members: { type: 'string', default: '3' },
       size: { type: 'string', multiple: true, default: [] },
       'value-bytes': { type: 'string' },
       axis: { type: 'string', multiple: true, default: [] },
@@ -63,6 +66,7 @@ export function parseOptions(args: readonly string[]): { names: string[]; option
     rows: row,
     shapes: values.shape,
     jobMs: values['job-ms'],
+    members: parseNumber('--members', values.members, 7),
     sizes: size.map((each) => parseNumber('--size', each, 1_000_000)),
     valueBytes: valueBytes === undefined ? null : parseNumber('--value-bytes', valueBytes, 2 ** 20),
     axes: axis,

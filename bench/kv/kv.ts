@@ -12,6 +12,7 @@ import type { BenchOptions } from '../options.ts';
 import { quantile } from '../statistics.ts';
 import { Cluster, listContenders } from './cluster.ts';
 import { LoadGenerator, type Slice } from './load.ts';
+import { startOwnClient } from './own-client.ts';
 import { createKvRequests, type Operation } from './requests.ts';
 
 const MEMBERS = 3;
@@ -49,8 +50,8 @@ export interface LoadSummary {
 export interface Row {
   readonly operation: Operation;
   readonly callers: number;
-  /** Whether the members had just started, so that V8 had not optimized them. */
-  readonly isCold: boolean;
+  /** The members are `cold` if they have just started, so that V8 has not optimized them. */
+  readonly variant: 'cold' | "Polder's client" | null;
   readonly polder: LoadSummary;
   readonly peer: LoadSummary | null;
 }
@@ -78,26 +79,38 @@ export async function benchKv(
 ): Promise<KvReport> {
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const generators: LoadGenerator<Operation>[] = [];
-  for (const contender of listContenders(against)) {
+  const contenders = listContenders(against);
+  for (const contender of contenders) {
     const cluster = await Cluster.start({ ...contender, members: MEMBERS });
     generators.push(
       await LoadGenerator.start({ cluster, createRequests: createKvRequests, keys: KEYS, valueBytes: VALUE_BYTES }),
     );
   }
-  const measureRow = async (operation: Operation, callers: number, isCold = false): Promise<Row> => {
+  const measureRow = async (
+    operation: Operation,
+    callers: number,
+    variant: Row['variant'] = null,
+    measureFns: MeasureSlice[] = generators.map((generator) => (ms) => generator.run(operation, callers, ms)),
+  ): Promise<Row> => {
     progress(`measuring ${operation}, callers: ${callers}`);
-    const measureFns = generators.map((generator) => (ms: number) => generator.run(operation, callers, ms));
-    const slices = await (isCold ? measureSingleCaller(measureFns) : measureWarm(measureFns, callers, plan));
+    const slices = await (variant === 'cold'
+      ? measureSingleCaller(measureFns)
+      : measureWarm(measureFns, callers, plan));
     const [polder, peer] = slices.map(summarize);
     if (polder === undefined) throw new Error('Polder has no measurements');
-    return { operation, callers, isCold, polder, peer: peer ?? null };
+    return { operation, callers, variant, polder, peer: peer ?? null };
   };
-  const coldRow = await measureRow('put', 1, true);
+  const coldRow = await measureRow('put', 1, 'cold');
   await warmUp(generators);
   const rows: Row[] = [];
   for (const operation of OPERATIONS)
     for (const callers of plan.callers) rows.push(await measureRow(operation, callers));
-  rows.push(coldRow);
+  const clients = new AsyncDisposableStack();
+  const ownClients = await Promise.all(
+    generators.map(({ cluster }, index) => startOwnClient(clients, cluster, VALUE_BYTES, contenders[index]?.checkout)),
+  );
+  rows.push(await measureRow('put', 1, "Polder's client", ownClients), coldRow);
+  await clients.disposeAsync();
   for (const generator of generators) {
     generator.close();
     await generator.cluster.stop();
@@ -228,8 +241,8 @@ export function formatTimesTable(
 export function formatKvTable(report: KvReport): string {
   const peerName = report.against === null ? 'etcd' : 'other';
   const columns = ['throughput', 'p99 latency', 'CPU', 'Polder/s', `${peerName}/s`, 'Polder µs', `${peerName} µs`];
-  const lines = report.rows.map(({ operation, callers, isCold, polder, peer }) => [
-    `${OPERATION_LABELS[operation]}${isCold ? ', cold' : ''}`,
+  const lines = report.rows.map(({ operation, callers, variant, polder, peer }) => [
+    `${OPERATION_LABELS[operation]}${variant === null ? '' : `, ${variant}`}`,
     String(callers),
     ...(['opsPerSecond', 'p99Ms', 'serverCpuUs'] as const).map((metric) =>
       formatQuotient(polder[metric], peer?.[metric]),

@@ -3,9 +3,8 @@
  */
 import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
-import { resolve as resolvePath } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
+import { importClient } from '../checkouts.ts';
 import { type Backlog, type QueueSubject, serveCommands, type Timing } from './commands.ts';
 import { DrainProgress } from './drain-progress.ts';
 import { type FlowValue, onJobStarted, runFlow } from './flow-process.ts';
@@ -16,9 +15,7 @@ const VALUE = { text: 'v'.repeat(989) };
 const JOBS_PER_BULK_ADD = 500;
 
 const [subject, endpoints = '', checkout = ''] = process.argv.slice(2);
-// The client is loaded by path, so that `--against` runs another checkout's client under the same workload.
-const clientUrl = pathToFileURL(resolvePath(checkout, 'packages/client/dist/index.js'));
-const { connect } = (await import(clientUrl.href)) as typeof import('@polder/client');
+const { connect } = await importClient(checkout);
 
 /** Workers that are connected but not yet started. */
 interface WorkerPool {

@@ -78,7 +78,7 @@ export async function benchQueue(
 ): Promise<QueueReport> {
   const selection = selectWorkerSetups(options);
   const version = options.against === null ? redisVersion() : null;
-  const contenders = await startComparedQueues(options.against, version !== null);
+  const contenders = await startComparedQueues(options.against, version !== null, options.members);
   const rows = await benchWorkers(contenders, selection, progress, quick);
   await stopComparedQueues(contenders);
   const peer = options.against === null ? 'BullMQ' : 'other';

@@ -1,5 +1,9 @@
-/** The process that starts workflows of three steps, runs them and awaits them. Arguments: `polder` or `dbos`, and an address. */
+/**
+ * The process that starts workflows of three steps, runs them and awaits them. Arguments: `polder` or `dbos`, an address,
+ * and optionally the checkout whose client runs.
+ */
 import { callsPerSecond } from '../callers.ts';
+import { importClient } from '../checkouts.ts';
 
 export interface Turn {
   readonly inFlight: number;
@@ -17,9 +21,9 @@ async function runThreeSteps(step: RunStep, order: number): Promise<number> {
   return step('ship', async () => charged + 1);
 }
 
-async function startPolder(endpoints: string): Promise<RunWorkflow> {
-  const { connect } = await import('@polder/client');
-  const queue = (await connect(endpoints.split(','))).queue<number, number>('orders');
+async function startPolder(address: string, checkout?: string): Promise<RunWorkflow> {
+  const { connect } = await importClient(checkout);
+  const queue = (await connect(address)).queue<number, number>('orders');
   void queue.work((job) => runThreeSteps((name, run) => job.step(name, run), job.value), {
     concurrency: WORKER_CONCURRENCY,
   });
@@ -36,8 +40,8 @@ async function startDbos(systemDatabaseUrl: string): Promise<RunWorkflow> {
   return workflow;
 }
 
-const [system, address = ''] = process.argv.slice(2);
-const runWorkflow = await (system === 'polder' ? startPolder(address) : startDbos(address));
+const [system, address = '', checkout] = process.argv.slice(2);
+const runWorkflow = await (system === 'polder' ? startPolder(address, checkout) : startDbos(address));
 
 async function runAndCheck(order: number): Promise<void> {
   if ((await runWorkflow(order)) !== order + 3) throw new Error(`The workflow for ${order} has a wrong result.`);

@@ -1,9 +1,14 @@
-/** Measures workflows of three steps, each awaited to its end, beside DBOS on PostgreSQL. The systems take turns. */
+/**
+ * Measures workflows of three steps, each awaited to its end, beside DBOS on PostgreSQL or the checkout in `--against`.
+ * The systems take turns.
+ */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { Cluster } from '../kv/cluster.ts';
 import { median } from '../kv/kv.ts';
+import { findFollowerAddress } from '../kv/own-client.ts';
 import { formatInteger, markdownTable } from '../markdown.ts';
+import type { BenchOptions } from '../options.ts';
 import { Postgres } from './postgres.ts';
 import type { Turn } from './subject.ts';
 
@@ -18,10 +23,11 @@ const QUICK_PLAN = { rounds: 3, warmUpMs: 6_000 } as const;
 
 interface Row {
   readonly setup: string;
-  readonly postgresVersion: string;
+  /** Null if the peer is another checkout. */
+  readonly postgresVersion: string | null;
   readonly inFlight: number;
   /** Workflows per second in each round. */
-  readonly rounds: readonly { readonly polder: number; readonly dbos: number }[];
+  readonly rounds: readonly { readonly polder: number; readonly peer: number }[];
 }
 
 /** Returns a function that runs a turn, and resolves with its workflows per second. */
@@ -44,29 +50,39 @@ async function startSubject(
   };
 }
 
-export async function benchWorkflows(progress: (line: string) => void, quick: boolean): Promise<Row[]> {
+async function startPolder(resources: AsyncDisposableStack, members: number, checkout?: string) {
+  const cluster = resources.adopt(await Cluster.start({ name: 'polder', members, checkout }), (each) => each.stop());
+  return startSubject(resources, 'polder', await findFollowerAddress(cluster), ...(checkout ? [checkout] : []));
+}
+
+export async function benchWorkflows(
+  progress: (line: string) => void,
+  quick: boolean,
+  { against }: BenchOptions,
+): Promise<Row[]> {
   const plan = quick ? QUICK_PLAN : FULL_PLAN;
   const rows: Row[] = [];
   for (const { name, members, hasStandby } of SETUPS) {
     progress(`workflows: ${name}`);
     await using resources = new AsyncDisposableStack();
-    const cluster = resources.adopt(await Cluster.start({ name: 'polder', members }), (each) => each.stop());
-    const postgres = resources.adopt(await Postgres.start(hasStandby), (each) => each.stop());
+    const postgres = against === null ? resources.adopt(await Postgres.start(hasStandby), (each) => each.stop()) : null;
     const subjects = {
-      polder: await startSubject(resources, 'polder', cluster.members.map(({ address }) => address).join()),
-      dbos: await startSubject(resources, 'dbos', postgres.url),
+      polder: await startPolder(resources, members),
+      peer: await (postgres
+        ? startSubject(resources, 'dbos', postgres.url)
+        : startPolder(resources, members, against ?? undefined)),
     };
     for (const inFlight of IN_FLIGHT) {
       const warmUpMs = inFlight === IN_FLIGHT[0] ? plan.warmUpMs : TURN_MS;
       for (const runTurn of Object.values(subjects)) await runTurn({ inFlight, durationMs: warmUpMs });
       const rounds: Row['rounds'][number][] = [];
       while (rounds.length < plan.rounds) {
-        const rates = { polder: 0, dbos: 0 };
-        const order = rounds.length % 2 === 0 ? (['polder', 'dbos'] as const) : (['dbos', 'polder'] as const);
+        const rates = { polder: 0, peer: 0 };
+        const order = rounds.length % 2 === 0 ? (['polder', 'peer'] as const) : (['peer', 'polder'] as const);
         for (const system of order) rates[system] = await subjects[system]({ inFlight, durationMs: TURN_MS });
         rounds.push(rates);
       }
-      rows.push({ setup: name, postgresVersion: postgres.version, inFlight, rounds });
+      rows.push({ setup: name, postgresVersion: postgres?.version ?? null, inFlight, rounds });
     }
   }
   return rows;
@@ -74,13 +90,15 @@ export async function benchWorkflows(progress: (line: string) => void, quick: bo
 
 export function formatWorkflows(rows: readonly Row[]): string {
   const cells = rows.map(({ setup, inFlight, rounds }) => {
-    const ratios = rounds.map(({ polder, dbos }) => polder / dbos);
+    const ratios = rounds.map(({ polder, peer }) => polder / peer);
     const [middle, min, max] = [median(ratios), Math.min(...ratios), Math.max(...ratios)].map((ratio) =>
       ratio.toFixed(2),
     );
-    const rates = [rounds.map(({ polder }) => polder), rounds.map(({ dbos }) => dbos)].map(median).map(formatInteger);
+    const rates = [rounds.map(({ polder }) => polder), rounds.map(({ peer }) => peer)].map(median).map(formatInteger);
     return [setup, String(inFlight), ...rates, `${middle} (${min}–${max})`];
   });
-  const table = markdownTable(['servers', 'in flight', 'Polder/s', 'DBOS/s', 'Polder / DBOS'], cells);
-  return `${table}\n\nPostgreSQL ${rows[0]?.postgresVersion}`;
+  const postgresVersion = rows[0]?.postgresVersion;
+  const peer = postgresVersion ? 'DBOS' : 'other';
+  const table = markdownTable(['servers', 'in flight', 'Polder/s', `${peer}/s`, `Polder / ${peer}`], cells);
+  return postgresVersion ? `${table}\n\nPostgreSQL ${postgresVersion}` : table;
 }
