@@ -11,7 +11,7 @@ import { classifyFailure, summarizeConnectFailures } from '../remote/failure.ts'
 import { dialInTurn, openConnection } from './dialer.ts';
 import type { Endpoint, Endpoints } from './endpoints.ts';
 import type { MemberComparison, MemberComparisonOptions } from './member-comparison.ts';
-import type { MemberConnection } from './member-connection.ts';
+import type { DialOptions, MemberConnection } from './member-connection.ts';
 
 /**
  * How often the member list is refreshed. If all known members are replaced within this time, the client can no longer
@@ -32,6 +32,7 @@ export interface FailoverOptions {
   readonly onConnection?: (event: ConnectionEvent) => void;
   /** Called if another member is far quicker than the current one. Without it, members are not compared. */
   readonly onSlowMember?: MemberComparisonOptions['onSlowMember'];
+  readonly onTraffic?: DialOptions['onTraffic'];
   /** Whether to leave `endpoints` as they are. By default, the addresses in the member list are added. */
   readonly isStatic?: boolean | undefined;
   /** If false, `getConnection` rejects as soon as no member is reachable. Default: true. */
@@ -125,11 +126,22 @@ export class Failover {
     }
   }
 
+  /** Replaces a healthy connection once the new one is open, so that no call waits or fails. It never rejects. */
+  async moveTo(endpoint: Endpoint, reason: string): Promise<void> {
+    const previous = this.#current;
+    if (previous === null || previous.endpoint.address === endpoint.address) return;
+    const connection = await this.open(endpoint, previous).catch(() => null);
+    if (connection === null || this.#current !== previous) return connection?.close();
+    this.#emitConnectionEvent('down', previous.endpoint, reason);
+    previous.isReplaced = true;
+    this.#setCurrent(connection);
+  }
+
   /** Calls `query` for each member, on a dedicated connection. Returns the outcomes by address, and none rejects. */
   queryEachMember<T>(query: (connection: MemberConnection) => Promise<T>): [string, Promise<T | ClientError>][] {
     return this.#options.endpoints.inDialOrder().map((endpoint) => [
       endpoint.address,
-      this.#open(endpoint)
+      this.open(endpoint)
         .then((connection) => query(connection).finally(() => connection.close()))
         .catch(toConnectError),
     ]);
@@ -203,7 +215,7 @@ export class Failover {
   async #dial(endpoint: Endpoint): Promise<MemberConnection> {
     const { endpoints } = this.#options;
     try {
-      const connection = await this.#open(endpoint, this.#abandoned);
+      const connection = await this.open(endpoint, this.#abandoned);
       this.#failures.delete(endpoint.address);
       return connection;
     } catch (error) {
@@ -213,12 +225,13 @@ export class Failover {
     }
   }
 
-  #open(endpoint: Endpoint, loginFrom?: MemberConnection): Promise<MemberConnection> {
-    const { tls, user, needsLeader } = this.#options;
+  /** Opens a connection that the caller must close. */
+  open(endpoint: Endpoint, loginFrom?: MemberConnection): Promise<MemberConnection> {
+    const { tls, user, needsLeader, onTraffic } = this.#options;
     const { cluster } = this.#options.endpoints;
     const onUnhealthy = (connection: MemberConnection, reason: string): void => this.failOver(connection, reason);
     const onSlowCall = (connection: MemberConnection): void => this.#onSlowCall(connection);
-    return openConnection(tls, { endpoint, cluster, user, needsLeader, loginFrom, onUnhealthy, onSlowCall });
+    return openConnection(tls, { endpoint, cluster, user, needsLeader, loginFrom, onUnhealthy, onSlowCall, onTraffic });
   }
 
   #onSlowCall(connection: MemberConnection): void {
@@ -229,7 +242,7 @@ export class Failover {
       endpoints,
       onSlowMember,
       closeSignal: this.#closeController.signal,
-      open: this.#open.bind(this),
+      open: this.open.bind(this),
     };
     this.#comparison ??= import('./member-comparison.ts').then((module) => new module.MemberComparison(options));
     // If the module cannot be loaded, as after a deployment has replaced it, the client merely stays.
@@ -244,7 +257,7 @@ export class Failover {
     const { endpoints } = this.#options;
     const { endpoint } = connection;
     endpoints.onConnected(endpoint);
-    // A previous connection can still be current here only if it has reached its stream limit.
+    // A previous connection is still current here if it has reached its stream limit, or after `moveTo`.
     this.#current?.retire();
     this.#current = connection;
     this.#connections.add(connection);

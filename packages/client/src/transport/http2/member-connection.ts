@@ -30,6 +30,11 @@ const LOGIN_TIMEOUT_MS = 5_000;
 const REQUIRE_LEADER_METADATA = { hasleader: 'true' };
 const EMPTY_BYTES = new Uint8Array(0);
 const FIRST_KEY = new Uint8Array([0]);
+/** A write that begins beside at most this many other calls is serial. A worker's ack may overlap its program's add. */
+const MAX_CALLS_BESIDE_SERIAL_WRITE = 2;
+
+/** A call that begins, or a response that arrives on a stream. */
+export type Traffic = 'serialWrite' | 'concurrentWrite' | 'read' | 'streamed';
 
 type Metadata = Readonly<Record<string, string>>;
 
@@ -59,6 +64,7 @@ export interface DialOptions {
   readonly onUnhealthy: (connection: MemberConnection, reason: string) => void;
   /** Called repeatedly while a slow call waits for its response. */
   readonly onSlowCall?: (connection: MemberConnection) => void;
+  readonly onTraffic?: ((traffic: Traffic) => void) | undefined;
   /** The connection whose token is used. Tokens are valid at every member, and a login is expensive. */
   readonly loginFrom?: MemberConnection | undefined;
 }
@@ -77,6 +83,7 @@ export class MemberConnection {
   addresses: readonly string[] = [];
   /** How long it took to open this connection, with the name lookup and the login. */
   openingMs = 0;
+  isReplaced = false;
   readonly reportsSending = true;
   readonly history = new CallHistory();
   readonly #grpc: GrpcClient;
@@ -163,6 +170,8 @@ export class MemberConnection {
   ): Promise<Uint8Array> {
     const login = this.#getAuthMetadata();
     const metadata = extraMetadata === undefined ? await login : { ...extraMetadata, ...(await login) };
+    const isSerial = this.#grpc.callsInProgress <= MAX_CALLS_BESIDE_SERIAL_WRITE;
+    this.#options.onTraffic?.(isRead ? 'read' : isSerial ? 'serialWrite' : 'concurrentWrite');
     const attemptController = new LinkedController(signal);
     let unhealthyReason: string | null = null;
     let isAnswered = false;
@@ -261,6 +270,7 @@ export class MemberConnection {
     try {
       for await (const response of this.#grpc.stream(method, message, { signal, metadata })) {
         this.#checkResponder(response);
+        this.#options.onTraffic?.('streamed');
         yield response;
       }
     } finally {

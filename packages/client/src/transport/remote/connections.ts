@@ -8,6 +8,8 @@ export interface Connection {
   readonly endpoint?: { readonly host: string; readonly port: number };
   /** Whether the member is known to be Polder's. */
   readonly isPolder?: boolean;
+  /** Whether the client has moved to another member although this one is healthy. Its watches then follow. */
+  readonly isReplaced?: boolean;
   /** Whether `call` calls its option `onSent`. */
   readonly reportsSending?: boolean;
   /** Sends a unary request. A read (`isRead`) is safe to retry, so it fails fast if the member looks unhealthy. */

@@ -150,20 +150,35 @@ class Watch {
     throw new ClientError('Reset', 'notApplied', `${text} Read the current state, and watch from there.`);
   }
 
-  async *#changesFrom(connection: Connection, onResponse?: () => void): AsyncGenerator<Change, void, void> {
-    for await (const bytes of connection.stream('/etcdserverpb.Watch/Watch', this.#encodeRequest(), this.#stopSignal)) {
+  /** `onProgress` is called for each response that shows that this stream has not missed a change. */
+  async *#changesFrom(
+    connection: Connection,
+    onResponse?: () => void,
+    onProgress?: () => void,
+  ): AsyncGenerator<Change, void, void> {
+    const responses = connection.stream('/etcdserverpb.Watch/Watch', this.#encodeRequest(), this.#stopSignal);
+    for await (const bytes of responses) {
       onResponse?.();
       const response = this.#parameters.codecs.Watch.decode(bytes);
       if (response.canceled) this.#throwCanceled(response);
       this.#failures.reset();
       this.#authFailures = 0;
       if (response.created) continue;
+      onProgress?.();
       this.#backoff.reset();
       this.#overlapRevisions = 1;
       // A response without events is a progress notification. In other responses, the header's revision may be ahead of
       // events that are still to come.
       if (response.events.length === 0) this.#nextRevision = Math.max(this.#nextRevision, revisionOf(response) + 1);
       else yield* this.#emitChanges(response.events);
+      const successor = connection.isReplaced && this.#parameters.streamConnections.usableConnection;
+      if (!successor) continue;
+      // This stream stays open until its successor works, because a compaction may have removed the watch's revision.
+      try {
+        return yield* this.#changesFrom(successor, undefined, () => void responses.return());
+      } catch {
+        // The loop goes on with this stream. If that has ended, the watch is opened again and meets any lasting error.
+      }
     }
   }
 
