@@ -5,7 +5,7 @@
  */
 
 import { type RecipeContext, retryUntilAnswered } from '../../recipes/shared/context.ts';
-import { type Condition, del, get, type Operation, when } from '../../store/operations.ts';
+import { type Condition, del, get, key, type Operation, when } from '../../store/operations.ts';
 import type { Entry, RangeResult } from '../../store/types.ts';
 import { createCallScope } from '../call-scope.ts';
 import { assertInvariant } from '../invariant.ts';
@@ -14,7 +14,7 @@ import { type JobEntry, parseEntry, putEntry, putNewSortKey } from '../layout/en
 import { parseSlotsInUse, putSlotsInUse, putWakeUp, type WakeUp } from '../layout/groups.ts';
 import type { QueueKeys } from '../layout/keys.ts';
 import { parseTimestamp, type SortKeyGenerator } from '../layout/sort-keys.ts';
-import { chunk, isUnchanged, packOperations } from '../layout/transactions.ts';
+import { chunk, compare, isUnchanged, packOperations } from '../layout/transactions.ts';
 import { convertSlotLists } from '../old-formats/slot-lists.ts';
 
 /**
@@ -22,8 +22,8 @@ import { convertSlotLists } from '../old-formats/slot-lists.ts';
  */
 const MAX_ADMITTED_PER_GROUP = 32;
 const MAX_ADMITTED = 128;
-/** A transaction may contain 128 reads, and each group needs three. */
-const GROUPS_PER_READ = 42;
+/** A transaction may contain 128 reads, and each group needs two. */
+const GROUPS_PER_READ = 64;
 /** How often a group is polled while its slots are still a list (see `migrations/slot-lists.ts`). */
 const SLOT_LIST_POLL_MS = 500;
 const MAX_CURSORS = 1_000;
@@ -31,12 +31,10 @@ const MAX_CURSORS = 1_000;
 interface GroupSnapshot extends WakeUp {
   /** The stored count of the group's slots in use. */
   readonly slotsEntry: Entry | undefined;
-  /** The key that flags the group as having a backlog. */
-  readonly backlogMarker: Entry | undefined;
   readonly backlog: RangeResult;
 }
 
-/** A job that a transaction admits if the conditions hold. */
+/** A job that a transaction admits if the conditions hold. If the transaction also claims the job, it keeps its sort key. */
 export interface AdmittedJob {
   readonly entry: JobEntry;
   readonly conditions: readonly Condition[];
@@ -99,24 +97,19 @@ export class Admission {
       cursor: this.#cursors.get(group) ?? new FolderCursor(`${keys.backlog}${group}/`),
       limit: expectedAdmissions(released) + 1,
     }));
-    const slotReads = wakeUps.flatMap(({ group }) => [
-      get(`${keys.slots}${group}`),
-      get(`${keys.backlogMarkers}${group}`),
-    ]);
+    const slotReads = wakeUps.map(({ group }) => get(`${keys.slots}${group}`));
     const results = await readPages(this.#context, signal, pages, slotReads);
     if (this.#cursors.size > MAX_CURSORS) this.#cursors.clear();
     return wakeUps.map((wakeUp, index) => {
       const { cursor } = pages[index] as (typeof pages)[0];
       if (cursor.isLarge) this.#cursors.set(wakeUp.group, cursor);
       else this.#cursors.delete(wakeUp.group);
-      const [slotsEntry, backlogMarker] = [0, 1].map(
-        (offset) => results[pages.length + 2 * index + offset]?.entries[0],
-      );
-      return { ...wakeUp, slotsEntry, backlogMarker, backlog: results[index] as RangeResult };
+      const slotsEntry = results[pages.length + index]?.entries[0];
+      return { ...wakeUp, slotsEntry, backlog: results[index] as RangeResult };
     });
   }
 
-  #admit({ group, released, slotsEntry, backlogMarker, backlog }: GroupSnapshot): GroupAdmission {
+  #admit({ group, released, slotsEntry, backlog }: GroupSnapshot): GroupAdmission {
     const keys = this.#keys;
     const putGroupWakeUp = (count: number, afterMs = 0): Operation =>
       putWakeUp(keys, this.#sortKeys.create(afterMs), { group, released: count });
@@ -135,35 +128,32 @@ export class Admission {
         isDrained = false;
         break;
       }
-      // The job goes to the back of the ready queue, so that groups are served round-robin (Q9 in SPEC.md).
-      const admittedEntry = {
-        ...entry,
-        sortKey: this.#sortKeys.create(0),
-        joinedMs: parseTimestamp(entry.sortKey),
-        isAdmitted: true as const,
-      };
       conditions.push(isUnchanged(storedEntry.key, storedEntry));
-      operations.push(del(storedEntry.key), putNewSortKey(keys, admittedEntry));
-      jobs.push({ entry: admittedEntry, conditions });
+      operations.push(del(storedEntry.key));
+      jobs.push({ entry: { ...entry, isAdmitted: true }, conditions });
       assertInvariant(entry.isAdmitted === undefined, 'Q6: a job takes one slot of its group');
       slotsInUse++;
     }
     if (isDrained) {
       const markerKey = `${keys.backlogMarkers}${group}`;
-      operations.push(
-        when([isUnchanged(markerKey, backlogMarker)], backlogMarker === undefined ? [] : [del(markerKey)], [
-          putGroupWakeUp(0),
-        ]),
-      );
+      const isStillDrained = compare(markerKey, 'mod', 'less', backlog.revision + 1);
+      operations.push(when([isStillDrained], [del(markerKey)], [putGroupWakeUp(0)]));
     }
     if (slotsInUse === 0) operations.push(del(`${keys.slots}${group}`));
     else if (slotsInUse !== previousInUse) operations.push(putSlotsInUse(keys, group, slotsInUse));
     const build = (claimedEntries?: ReadonlySet<JobEntry>): Operation => {
-      const puts = jobs.flatMap(({ entry }) =>
-        claimedEntries?.has(entry) ? [] : putEntry(keys.lane(entry.priority), entry),
-      );
-      return when(conditions, packOperations([...operations, ...puts]), [putGroupWakeUp(released)]);
+      const waitingJobs = jobs.filter(({ entry }) => !claimedEntries?.has(entry));
+      // A pause fails the claim, so it must fail the admission too. The wake-up then repeats the admission.
+      const mayClaim = waitingJobs.length < jobs.length ? [key(keys.paused).isAbsent()] : [];
+      const success = packOperations([...operations, ...waitingJobs.flatMap(({ entry }) => this.#enqueue(entry))]);
+      return when([...conditions, ...mayClaim], success, [putGroupWakeUp(released)]);
     };
     return { jobs, build };
+  }
+
+  /** The job goes to the back of the ready index, so that groups are served round-robin (Q9 in SPEC.md). */
+  #enqueue(entry: JobEntry): Operation[] {
+    const movedEntry = { ...entry, sortKey: this.#sortKeys.create(0), joinedMs: parseTimestamp(entry.sortKey) };
+    return [putNewSortKey(this.#keys, movedEntry), putEntry(this.#keys.lane(entry.priority), movedEntry)];
   }
 }
