@@ -24,7 +24,7 @@ class SlowestFirst extends BaseSequencer {
 }
 
 /** These tests run whole members in virtual time, so they belong to the CPU-bound phase. */
-const SERVER_SIMULATIONS = 'packages/server/src/testing/{hunt,ordinary-use}/*.long.test.ts';
+const SERVER_SIMULATIONS = 'packages/server/test/{hunt,ordinary-use}/*.long.test.ts';
 
 const alwaysExcluded = ['**/node_modules/**', '**/dist/**'];
 
@@ -104,23 +104,18 @@ export default defineConfig({
     reporters: [setupFile('progress-reporter.ts')],
     coverage: {
       include: ['packages/*/src/**/*.ts'],
-      exclude: [
-        '**/*.tsx',
-        '**/*.{test,test-support,fixture,d}.ts',
-        '**/generated/**',
-        'packages/{client,server}/src/testing/**',
-      ],
+      exclude: ['**/*.tsx', '**/*.{test,d}.ts', '**/generated/**'],
       reporter: ['text-summary', 'html', 'json'],
       reportOnFailure: true,
     },
     projects: [
-      ...bothTiers('core', 'packages/core/src', { pool: 'threads', ...cpuBound }),
-      ...bothTiers('resilience', 'packages/resilience/src', { pool: 'threads', ...cpuBound }),
-      ...bothTiers('testing', 'packages/testing/src', cpuBound),
-      ...bothTiers('lab', 'packages/lab/src', { pool: 'threads', ...cpuBound }),
-      ...bothTiers('client', 'packages/client/src', ioBound),
-      ...bothTiers('cli', 'packages/cli/src', ioBound),
-      ...bothTiers('server', 'packages/server/src', ioBound, {
+      ...bothTiers('core', 'packages/core/{src,test}', { pool: 'threads', ...cpuBound }),
+      ...bothTiers('resilience', 'packages/resilience/{src,test}', { pool: 'threads', ...cpuBound }),
+      ...bothTiers('testing', 'packages/testing/{src,test}', cpuBound),
+      ...bothTiers('lab', 'packages/lab/{src,test}', { pool: 'threads', ...cpuBound }),
+      ...bothTiers('client', 'packages/client/{src,test}', ioBound),
+      ...bothTiers('cli', 'packages/cli/{src,test}', ioBound),
+      ...bothTiers('server', 'packages/server/{src,test}', ioBound, {
         ...ioBound,
         exclude: [...alwaysExcluded, SERVER_SIMULATIONS],
       }),

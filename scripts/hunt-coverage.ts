@@ -55,7 +55,7 @@ function createInstrumentedCopy(): Probe[] {
   for (const folder of FOLDERS) {
     for (const name of globSync('**/*.ts', { cwd: join(COPY, 'packages', folder) }).sort()) {
       const file = `${folder}/${name}`;
-      if (!/\.(test|test-support|fixture)\.ts$/.test(file)) rewrite(file, (text) => instrument(file, text, added));
+      if (!file.endsWith('.test.ts')) rewrite(file, (text) => instrument(file, text, added));
     }
   }
   return added;
@@ -131,7 +131,7 @@ if (coreMinutes > 0) {
   for (const name of names) await search(name, SEARCHES[name](), coreMinutes / names.length);
 }
 if (serverMinutes > 0) {
-  const scenarios = await importCopy('server/src/testing/hunt/scenarios.ts');
+  const scenarios = await importCopy('server/test/hunt/scenarios.ts');
   for (const [name, share] of Object.entries(SERVER_TIME_SHARES)) {
     await search(name, scenarios[name], serverMinutes * share);
   }

@@ -1,6 +1,6 @@
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
-import { startPolder } from './processes.test-support.ts';
+import { startPolder } from '../test/processes.ts';
 
 test('the three examples in --help work when run in order', async () => {
   const directory = temporaryDirectory();

@@ -9,11 +9,11 @@ import { promisify } from 'node:util';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { SteadyLoad } from '../test/member/steady-load.ts';
 import { checkHistory } from './chaos/verdict.ts';
 import { type ClusterFile, clientUrl, readClusterFile } from './cluster/cluster-file.ts';
 import { sendControlRequest } from './cluster/control.ts';
 import { fetchStatus } from './cluster/member-http.ts';
-import { SteadyLoad } from './member/steady-load.test-support.ts';
 import { runProgram } from './program.ts';
 
 const COMMAND = fileURLToPath(new URL('../bin/polder.js', import.meta.url));

@@ -6,10 +6,10 @@ import { promisify } from 'node:util';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { Command } from 'commander';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { unusedAddress } from '../test/unused-address.ts';
 import { GROUPS } from './command-groups.ts';
 import { runProgram } from './program.ts';
 import type { Terminal } from './terminal.ts';
-import { unusedAddress } from './unused-address.test-support.ts';
 
 let directory: string;
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { runInProcess } from './in-process.test-support.ts';
+import { runInProcess } from '../test/in-process.ts';
 
 test.each([[['status']], [['member', 'list']], [['serve']]])(
   '%j does not print the value of an unknown option',

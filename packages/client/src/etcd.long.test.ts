@@ -2,8 +2,8 @@ import { startMember } from '@polder/server';
 import { failureOf } from '@polder/test-support/failure';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, it } from 'vitest';
+import { ScriptedServer } from '../test/scripted-server.ts';
 import { EtcdClient } from './etcd.ts';
-import { ScriptedServer } from './testing/scripted-server.ts';
 
 const LONG_TIMEOUT = { timeout: '60s' };
 const KEY = { key: Buffer.from('a') };

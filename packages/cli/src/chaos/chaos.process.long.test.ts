@@ -144,7 +144,7 @@ async function runWorkload(
   const path = join(directory, 'own.json');
   const script = faults.map(([second, fault]) => ({ atUs: second * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ members: 1, script }));
-  const workload = fileURLToPath(new URL(`workload/${fixture}.fixture.ts`, import.meta.url));
+  const workload = fileURLToPath(new URL(`../../test/chaos/workload/${fixture}.ts`, import.meta.url));
   const { code, out, stderr } = await runChaos(directory, [path, '--workload', workload, '--json'], {
     env: { MISTAKES: mistakes },
   });

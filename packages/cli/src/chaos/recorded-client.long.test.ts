@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { createServer, type Http2Server, type Http2Session, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { unusedAddress } from '../../test/unused-address.ts';
 import { createEtcdClient } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { ExitCode } from '../exit-code.ts';
 import { callCluster } from '../kv/call-cluster.ts';
-import { unusedAddress } from '../unused-address.test-support.ts';
 import { type OperationOutcome, RecordedClient, Recorder } from './recorded-client.ts';
 
 type ErrorStatus = readonly [code: number, message: string];

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { polderProgram, startBreakablePolder } from '@polder/test-support/polder-process';
 import { ProcessCluster } from '@polder/test-support/process-cluster';
 import { expect, onTestFinished, test } from 'vitest';
-import { runInProcess } from '../in-process.test-support.ts';
+import { runInProcess } from '../../test/in-process.ts';
 
 /** A command that waited this long would fail its test. */
 const LONG_TIMEOUT_MS = 600_000;

@@ -5,8 +5,8 @@ import type { AddressInfo, Server } from 'node:net';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test } from 'vitest';
+import { runInProcess } from '../../test/in-process.ts';
 import { ExitCode } from '../exit-code.ts';
-import { runInProcess } from '../in-process.test-support.ts';
 
 const REASON = 'This member is not capable of serving other machines';
 

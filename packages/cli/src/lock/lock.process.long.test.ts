@@ -6,9 +6,9 @@ import { connect, type Store } from '@polder/client';
 import { type Member, startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { runInProcess } from '../in-process.test-support.ts';
-import { startPolder, TestProcess } from '../processes.test-support.ts';
-import { unusedAddress } from '../unused-address.test-support.ts';
+import { runInProcess } from '../../test/in-process.ts';
+import { startPolder, TestProcess } from '../../test/processes.ts';
+import { unusedAddress } from '../../test/unused-address.ts';
 
 const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: { ...process.env, ETCDCTL_API: '3' } }).status === 0;
 /** A TTL that outlasts any test. If a key disappears, it must have been released. */

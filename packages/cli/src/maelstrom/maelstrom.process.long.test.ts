@@ -16,7 +16,7 @@ import type { Report } from './report.ts';
 
 const resolvePath = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
 const example = (name: string): string => resolvePath(`../../../../examples/maelstrom/${name}.ts`);
-const BROKEN_NODE = fileURLToPath(new URL('./broken-node.fixture.ts', import.meta.url));
+const BROKEN_NODE = fileURLToPath(new URL('../../test/maelstrom/broken-node.ts', import.meta.url));
 const MAX_TIME_FACTOR = 32;
 const PARTITIONS = ['--nemesis', 'partition', '--nemesis-interval', '0.2'];
 

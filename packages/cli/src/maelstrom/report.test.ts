@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { history } from './history.test-support.ts';
+import { history } from '../../test/maelstrom/history.ts';
 import { buildReport, formatReport } from './report.ts';
 import type { RunOptions, RunOutcome } from './test-run.ts';
 import { computePercentiles } from './workloads/workload.ts';

@@ -1,7 +1,7 @@
 import { connect, type Job, type Store } from '@polder/client';
 import { type Member, startMember } from '@polder/server';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { runInProcess } from '../in-process.test-support.ts';
+import { runInProcess } from '../../test/in-process.ts';
 
 let member: Member;
 let store: Store;

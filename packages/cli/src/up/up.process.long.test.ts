@@ -9,8 +9,8 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, test } from 'vitest';
-import { runInProcess } from '../in-process.test-support.ts';
-import { startPolder } from '../processes.test-support.ts';
+import { runInProcess } from '../../test/in-process.ts';
+import { startPolder } from '../../test/processes.ts';
 
 const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 const POLL_OPTIONS = { interval: 250 };

@@ -1,7 +1,7 @@
 import dns from 'node:dns';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { ScriptedServer } from '../../test/scripted-server.ts';
 import { connect } from '../connect/connect.ts';
-import { ScriptedServer } from '../testing/scripted-server.ts';
 import { resolveHost } from './lookup.ts';
 
 afterEach(() => {

@@ -1,9 +1,9 @@
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { VirtualClock } from '../../test/virtual-clock.ts';
+import { VirtualServer } from '../../test/virtual-server.ts';
 import { put } from '../store/operations.ts';
 import type { BasicStore } from '../store/types.ts';
-import { VirtualClock } from '../testing/virtual-clock.ts';
-import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { type CopyProgress, copy } from './copy.ts';
 import { FENCE_KEY, Target } from './target.ts';

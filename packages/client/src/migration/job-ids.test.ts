@@ -1,11 +1,11 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { VirtualClock } from '../../test/virtual-clock.ts';
+import { VirtualServer } from '../../test/virtual-server.ts';
 import { withRecipes } from '../connect/with-recipes.ts';
 import { partitioned, repartition } from '../partitions/index.ts';
 import { partitionOf } from '../partitions/rendezvous-hash.ts';
 import { NO_LEASE } from '../store/operations.ts';
 import type { Store } from '../store/types.ts';
-import { VirtualClock } from '../testing/virtual-clock.ts';
-import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { copy } from './copy.ts';
 

@@ -1,11 +1,11 @@
 import { checkPagesAgainstModel } from '@polder/test-support/contracts/range-contract';
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { VirtualClock } from '../../test/virtual-clock.ts';
+import { VirtualServer } from '../../test/virtual-server.ts';
 import { withRecipes } from '../connect/with-recipes.ts';
 import { del, get, key, put } from '../store/operations.ts';
 import type { Change, Store, Transaction } from '../store/types.ts';
-import { VirtualClock } from '../testing/virtual-clock.ts';
-import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { partitioned, repartition } from './index.ts';
 import { partitionOf } from './rendezvous-hash.ts';

@@ -1,9 +1,9 @@
 /** Tests that repartitioning loses no write to a key that is being moved. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { VirtualClock } from '../../test/virtual-clock.ts';
+import { VirtualServer } from '../../test/virtual-server.ts';
 import { withRecipes } from '../connect/with-recipes.ts';
 import type { Store } from '../store/types.ts';
-import { VirtualClock } from '../testing/virtual-clock.ts';
-import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { partitioned, repartition } from './index.ts';
 import { partitionOf } from './rendezvous-hash.ts';

@@ -1,8 +1,8 @@
 import { ContractContext } from '@polder/test-support/contracts/world';
 import { expect, onTestFinished, test } from 'vitest';
+import { createVirtualWorld } from '../../test/worlds.ts';
 import { put } from '../store/operations.ts';
 import type { Store } from '../store/types.ts';
-import { createVirtualWorld } from '../testing/worlds.ts';
 import { queueMetrics } from './index.ts';
 
 async function createStore(names: readonly string[]): Promise<Store> {

@@ -3,8 +3,8 @@ import { findUrlByLabel, pressButton, useServers, visibleText } from '@polder/te
 import { runWorkerUntil } from '@polder/test-support/contracts/queue-contract';
 import { type ContractContext, createTestFunction } from '@polder/test-support/contracts/world';
 import { expect } from 'vitest';
+import { createMemberWorld } from '../../test/worlds.ts';
 import type { Job, Store } from '../store/types.ts';
-import { createMemberWorld } from '../testing/worlds.ts';
 import { queuePage } from './index.ts';
 
 const HOUR_MS = 3_600_000;

@@ -9,9 +9,9 @@ import { ContractContext } from '@polder/test-support/contracts/world';
 import express from 'express';
 import fastify from 'fastify';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { createMemberWorld } from '../../test/worlds.ts';
 import type { Store } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
-import { createMemberWorld } from '../testing/worlds.ts';
 import { type QueuePageOptions, queuePage } from './index.ts';
 
 pageContract('a member in this process', createMemberWorld);

@@ -9,8 +9,8 @@ import {
 import { runWorkerUntil } from '@polder/test-support/contracts/queue-contract';
 import { type ContractContext, createTestFunction } from '@polder/test-support/contracts/world';
 import { expect } from 'vitest';
+import { createMemberWorld } from '../../test/worlds.ts';
 import type { Job, Store } from '../store/types.ts';
-import { createMemberWorld } from '../testing/worlds.ts';
 import { queueMetrics, queuePage } from './index.ts';
 
 const serve = useServers();

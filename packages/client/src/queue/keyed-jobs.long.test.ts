@@ -1,10 +1,10 @@
 /** Tests jobs that are added with a `key`. Jobs with the same key form a group, and run in order. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { VirtualClock } from '../../test/virtual-clock.ts';
+import { VirtualServer } from '../../test/virtual-server.ts';
 import { withRecipes } from '../connect/with-recipes.ts';
 import type { BasicStore, Store } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
-import { VirtualClock } from '../testing/virtual-clock.ts';
-import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { QueueControl } from './control/control.ts';
 import { QueueKeys } from './layout/keys.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { startVirtualStore } from '../testing/virtual-store.ts';
+import { startVirtualStore } from '../../test/virtual-store.ts';
 import { QueueControl, QueueKeys } from './control/control.ts';
 import { SortKeyGenerator } from './layout/sort-keys.ts';
 import { OldKeys } from './old-formats/old-keys.ts';

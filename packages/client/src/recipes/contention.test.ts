@@ -1,8 +1,8 @@
 import { isTargetFailure } from '@polder/resilience';
 import { expect, test } from 'vitest';
+import { VirtualClock } from '../../test/virtual-clock.ts';
+import { VirtualServer } from '../../test/virtual-server.ts';
 import { withRecipes } from '../connect/with-recipes.ts';
-import { VirtualClock } from '../testing/virtual-clock.ts';
-import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 
 test('a timeout while waiting for a lock or a permit does not count as a failure of the store', async ({

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
-import type { VirtualProcess } from '../testing/virtual-server.ts';
-import { startVirtualStore } from '../testing/virtual-store.ts';
+import type { VirtualProcess } from '../../test/virtual-server.ts';
+import { startVirtualStore } from '../../test/virtual-store.ts';
 
 const SECOND = 1_000;
 

@@ -5,11 +5,11 @@
 
 import { hasNoJob } from '@polder/test-support/contracts/queue-contract';
 import { describe, expect, test } from 'vitest';
+import { VirtualClock } from '../../test/virtual-clock.ts';
+import { type Fault, type VirtualProcess, VirtualServer } from '../../test/virtual-server.ts';
 import { withRecipes } from '../connect/with-recipes.ts';
 import { put } from '../store/operations.ts';
 import type { LockHandle, Store } from '../store/types.ts';
-import { VirtualClock } from '../testing/virtual-clock.ts';
-import { type Fault, type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 
 const SEEDS = Array.from({ length: 10 }, (_, index) => index + 1);

@@ -1,10 +1,10 @@
 /** Tests fencing. A write must have no effect if it is based on a stale read, or if its process has lost its claim. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { VirtualClock } from '../../test/virtual-clock.ts';
+import { type VirtualProcess, VirtualServer } from '../../test/virtual-server.ts';
 import { withRecipes } from '../connect/with-recipes.ts';
 import { type Condition, put } from '../store/operations.ts';
 import type { Store } from '../store/types.ts';
-import { VirtualClock } from '../testing/virtual-clock.ts';
-import { type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 
 type Request = Parameters<VirtualProcess['propose']>[0];

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { startVirtualStore } from '../../test/virtual-store.ts';
 import { put } from '../store/operations.ts';
-import { startVirtualStore } from '../testing/virtual-store.ts';
 
 /** Changes one key every millisecond, 100 times, and returns the maps that a follower gets. */
 async function followChanges(keyCount: number) {

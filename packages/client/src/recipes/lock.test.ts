@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { Random } from '../../test/hunt/queue/random.ts';
+import { startVirtualStore } from '../../test/virtual-store.ts';
 import type { LockHandle } from '../store/types.ts';
-import { Random } from '../testing/hunt/queue/random.ts';
-import { startVirtualStore } from '../testing/virtual-store.ts';
 
 test.each([
   { asked: [1, 2], admitted: [[0], [1]] },

@@ -1,13 +1,13 @@
 /** Tests which errors end the loops: workers, schedules, elections, watches and so on. */
 import { afterEach, describe, expect, test } from 'vitest';
+import { VirtualConnection } from '../../test/hunt/connection.ts';
+import { VirtualClock } from '../../test/virtual-clock.ts';
+import { VirtualServer } from '../../test/virtual-server.ts';
 import { withRecipes } from '../connect/with-recipes.ts';
 import { GrpcCode, GrpcError } from '../grpc/status.ts';
 import { RegisterOperations } from '../registers/operations.ts';
 import type { LockHandle, Store } from '../store/types.ts';
 import { ClientError, type ErrorCode } from '../support/error.ts';
-import { VirtualConnection } from '../testing/hunt/connection.ts';
-import { VirtualClock } from '../testing/virtual-clock.ts';
-import { VirtualServer } from '../testing/virtual-server.ts';
 
 const MINUTE = 60_000;
 const DATA_LOSS = 15;

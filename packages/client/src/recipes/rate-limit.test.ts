@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { startVirtualStore } from '../testing/virtual-store.ts';
+import { startVirtualStore } from '../../test/virtual-store.ts';
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;

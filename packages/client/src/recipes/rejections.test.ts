@@ -2,12 +2,12 @@
 
 import { failureOf } from '@polder/test-support/failure';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { VirtualClock } from '../../test/virtual-clock.ts';
+import { type VirtualProcess, VirtualServer } from '../../test/virtual-server.ts';
 import { withRecipes } from '../connect/with-recipes.ts';
 import { key } from '../store/operations.ts';
 import type { BasicStore, BreakerVote, Store } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
-import { VirtualClock } from '../testing/virtual-clock.ts';
-import { type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 
 let clock: VirtualClock;

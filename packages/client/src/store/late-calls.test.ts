@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { startVirtualStore } from '../../test/virtual-store.ts';
 import { withRecipes } from '../connect/with-recipes.ts';
-import { startVirtualStore } from '../testing/virtual-store.ts';
 import type { Store, Transaction } from './types.ts';
 
 const LATE_WORK: Record<string, (t: Transaction, store: Store) => Promise<unknown>> = {

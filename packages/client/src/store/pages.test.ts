@@ -2,9 +2,9 @@ import { startMember } from '@polder/server';
 import { checkPagesAgainstModel } from '@polder/test-support/contracts/range-contract';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { startVirtualStore } from '../../test/virtual-store.ts';
 import { connect as connectPage } from '../browser/connect.ts';
 import { connect } from '../connect/connect.ts';
-import { startVirtualStore } from '../testing/virtual-store.ts';
 import { embeddedStore, MemberTransport } from '../transport/in-process/in-process.ts';
 import { RemoteTransport } from '../transport/remote/remote-transport.ts';
 

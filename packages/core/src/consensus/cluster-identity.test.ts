@@ -1,10 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { encodeConfiguration, initialConfiguration } from './configuration.ts';
-import type { PaxosMessage } from './paxos/index.ts';
-import { PaxosHarness } from './paxos/paxos-harness.test-support.ts';
-import type { RaftMessage } from './raft/index.ts';
-import { RaftHarness } from './raft/raft-harness.test-support.ts';
-import type { Effect, Entry, ReplicaStatus } from './replica.ts';
+import { PaxosHarness } from '../../test/consensus/paxos/paxos-harness.ts';
+import { RaftHarness } from '../../test/consensus/raft/raft-harness.ts';
 import {
   directoryIdOf,
   ELECTION_US,
@@ -12,7 +8,11 @@ import {
   filterPersistEffects,
   filterSendEffects,
   HEARTBEAT_US,
-} from './replica-harness.test-support.ts';
+} from '../../test/consensus/replica-harness.ts';
+import { encodeConfiguration, initialConfiguration } from './configuration.ts';
+import type { PaxosMessage } from './paxos/index.ts';
+import type { RaftMessage } from './raft/index.ts';
+import type { Effect, Entry, ReplicaStatus } from './replica.ts';
 import type { SharedMessage } from './shared-message.ts';
 
 type Effects = readonly Effect<RaftMessage | PaxosMessage>[];

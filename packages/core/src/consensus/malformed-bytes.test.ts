@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
+import { entry } from '../../test/consensus/replica-harness.ts';
 import { ByteReader } from '../base/bytes.ts';
 import { bounded, bytes, oneOf } from './codecs.ts';
 import { checkConsecutive } from './entry-codec.ts';
-import { entry } from './replica-harness.test-support.ts';
 import { SessionTable } from './sessions.ts';
 
 const createReader = (...values: number[]) => new ByteReader(Uint8Array.from(values));

@@ -4,9 +4,10 @@
  * the configuration lists at its address. In titles, RI38 and the like are the invariants of raft/SPEC.md.
  */
 import { describe, expect, it } from 'vitest';
+import { RaftHarness } from '../../test/consensus/raft/raft-harness.ts';
+import { directoryIdOf, ELECTION_US, filterPersistEffects } from '../../test/consensus/replica-harness.ts';
 import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
 import { applyChanges, findConfiguredMember, initialConfiguration, leaveJoint, wasRemoved } from './configuration.ts';
-import { RaftHarness } from './raft/raft-harness.test-support.ts';
 import {
   REPLACEMENT_INTERVAL_US as HOUR_US,
   interpretNotice,
@@ -17,7 +18,6 @@ import {
   withReplacementStage,
 } from './replacement.ts';
 import type { Configuration, MembershipChange } from './replica.ts';
-import { directoryIdOf, ELECTION_US, filterPersistEffects } from './replica-harness.test-support.ts';
 
 const CLUSTER = 77;
 const CONTEXT = utf8('addresses');

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { PaxosHarness } from './paxos/paxos-harness.test-support.ts';
-import { RaftHarness } from './raft/raft-harness.test-support.ts';
-import { ELECTION_US, effectsOfType, filterSendEffects, HEARTBEAT_US } from './replica-harness.test-support.ts';
+import { PaxosHarness } from '../../test/consensus/paxos/paxos-harness.ts';
+import { RaftHarness } from '../../test/consensus/raft/raft-harness.ts';
+import { ELECTION_US, effectsOfType, filterSendEffects, HEARTBEAT_US } from '../../test/consensus/replica-harness.ts';
 
 const LARGE_COMMAND = 'x'.repeat(200_000);
 const HEARTBEATS_PER_ELECTION = ELECTION_US / HEARTBEAT_US;

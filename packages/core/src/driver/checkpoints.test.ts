@@ -1,11 +1,11 @@
 /** Tests how a store on disk is reconciled with its log at startup, and how failed store writes are handled. */
 import { describe, expect, test, vi } from 'vitest';
+import { MemoryStorage } from '../../test/kv/memory-storage.ts';
 import { utf8 } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import type { Entry, RecoveredState } from '../consensus/replica.ts';
 import { encodeKvRequest } from '../kv/codec.ts';
 import { DurableKvStateMachine } from '../kv/durable-state-machine.ts';
-import { MemoryStorage } from '../kv/memory-storage.test-support.ts';
 import type { DiskResult } from '../world/world.ts';
 import { type CheckpointOptions, Checkpoints } from './checkpoints.ts';
 

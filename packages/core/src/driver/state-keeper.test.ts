@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
+import { entry } from '../../test/consensus/replica-harness.ts';
 import { PolderError } from '../base/error.ts';
 import { initialConfiguration } from '../consensus/configuration.ts';
-import { entry } from '../consensus/replica-harness.test-support.ts';
 import { KvStateMachine } from '../kv/state-machine.ts';
 import type { DiskOperation } from '../world/world.ts';
 import { StateKeeper } from './state-keeper.ts';

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { MemoryStorage } from '../../test/kv/memory-storage.ts';
 import { utf8 } from '../base/bytes.ts';
 import { randomAt, scaleRandom } from '../base/random.ts';
 import type { Entry } from '../consensus/replica.ts';
 import { encodeKvRequest } from './codec.ts';
 import { Compaction } from './compaction.ts';
 import { DurableKvStateMachine } from './durable-state-machine.ts';
-import { MemoryStorage } from './memory-storage.test-support.ts';
 import type { KvRequest } from './request.ts';
 import { KvStateMachine } from './state-machine.ts';
 import { VersionedStore } from './versioned-store.ts';

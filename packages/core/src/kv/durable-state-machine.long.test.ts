@@ -1,5 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { MemoryStorage } from '../../test/kv/memory-storage.ts';
 import { ByteWriter, equalBytes, utf8 } from '../base/bytes.ts';
 import type { Entry } from '../consensus/replica.ts';
 import { encodeVersionUpgrade } from '../consensus/rules-version.ts';
@@ -7,7 +8,6 @@ import type { StateMachine } from '../consensus/state-machine.ts';
 import { encodeKvRequest } from './codec.ts';
 import { DurableKvStateMachine } from './durable-state-machine.ts';
 import { LARGE_VALUE_BYTES } from './large-values.ts';
-import { MemoryStorage } from './memory-storage.test-support.ts';
 import { LARGE_VALUES_TREE } from './open-store.ts';
 import type { KvRequest, KvResult } from './request.ts';
 import { KvStateMachine } from './state-machine.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { MemoryStorage } from '../../test/kv/memory-storage.ts';
 import { equalBytes, utf8 } from '../base/bytes.ts';
 import type { Entry } from '../consensus/replica.ts';
 import { encodeKvRequest } from './codec.ts';
 import { DurableKvStateMachine } from './durable-state-machine.ts';
-import { MemoryStorage } from './memory-storage.test-support.ts';
 import type { KvRequest, RequestOp } from './request.ts';
 import { KvStateMachine } from './state-machine.ts';
 import { WATCH_LIMITS, Watches } from './watch/watches.ts';

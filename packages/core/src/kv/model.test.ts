@@ -1,9 +1,9 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { createMachineAt, NEAR_GENERATION_END } from '../../test/kv/revision.ts';
 import { ByteReader, ByteWriter, compareBytes, equalBytes, text, utf8 } from '../base/bytes.ts';
 import { encodeKvRequest } from './codec.ts';
 import type { KvRequest, KvResult } from './request.ts';
-import { createMachineAt, NEAR_GENERATION_END } from './revision.test-support.ts';
 import { KvStateMachine } from './state-machine.ts';
 
 /** A version of a key in the naive model; a null value is a deletion. */

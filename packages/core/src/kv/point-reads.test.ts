@@ -1,9 +1,9 @@
 /** Compares lookups of single keys with the general scan, over a wider range that holds no other key. */
 import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
+import { apply, CorruptibleEngine, checkpoint, open } from '../../test/kv/integrity/corruptible-engine.ts';
 import { utf8 } from '../base/bytes.ts';
 import { encodeVersionUpgrade } from '../consensus/rules-version.ts';
-import { apply, CorruptibleEngine, checkpoint, open } from './integrity/corruptible-engine.test-support.ts';
 import { LARGE_VALUE_BYTES } from './large-values.ts';
 import type { RequestOp, TxnRequest } from './request.ts';
 import { KvStateMachine } from './state-machine.ts';

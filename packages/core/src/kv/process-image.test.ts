@@ -3,10 +3,10 @@
  * store has not written yet.
  */
 import { expect, test } from 'vitest';
+import { MemoryStorage } from '../../test/kv/memory-storage.ts';
 import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
 import { encodeKvRequest } from './codec.ts';
 import { DurableKvStateMachine } from './durable-state-machine.ts';
-import { MemoryStorage } from './memory-storage.test-support.ts';
 import type { KvRequest } from './request.ts';
 
 const READ_ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z') };

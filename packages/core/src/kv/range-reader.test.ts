@@ -1,12 +1,12 @@
 import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
+import { createMachineAt, NEAR_GENERATION_END } from '../../test/kv/revision.ts';
 import { text, utf8 } from '../base/bytes.ts';
 import { successor } from './bounds.ts';
 import { encodeKvRequest } from './codec.ts';
 import { CountCache } from './key-count.ts';
 import { RangeReader } from './range-reader.ts';
 import type { KeyValue, KvRequest, RangeRequest } from './request.ts';
-import { createMachineAt, NEAR_GENERATION_END } from './revision.test-support.ts';
 import type { KvStateMachine } from './state-machine.ts';
 import { DEFAULT_STEP_SIZE, type StepSize } from './step-size.ts';
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { MemoryStorage } from '../../test/kv/memory-storage.ts';
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { encodeConfiguration, initialConfiguration } from '../consensus/configuration.ts';
@@ -6,7 +7,6 @@ import { encodeEpochChange } from '../consensus/epochs.ts';
 import { encodeVersionUpgrade } from '../consensus/rules-version.ts';
 import { encodeKvRequest } from './codec.ts';
 import { DurableKvStateMachine } from './durable-state-machine.ts';
-import { MemoryStorage } from './memory-storage.test-support.ts';
 import type { KvRequest } from './request.ts';
 import { KvStateMachine } from './state-machine.ts';
 

@@ -1,10 +1,10 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { HostHarness } from '../../test/registers/machine.ts';
+import { createSeededRandom } from '../../test/verification/simulation/world/disk.ts';
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import { DottedVersionVectorSet, VectorClock } from '../clocks/index.ts';
-import { createSeededRandom } from '../verification/simulation/world/disk.test-support.ts';
 import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
-import { HostHarness } from './machine.test-support.ts';
 import { decodeRegisterRecord, encodeRegisterRecord, formatDot, initialRecord, type RegisterRecord } from './record.ts';
 import { REGISTER_RULES } from './rules.ts';
 import { Store } from './store.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { HostHarness } from '../../test/registers/machine.ts';
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { Log } from '../log/index.ts';
 import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
-import { HostHarness } from './machine.test-support.ts';
 
 function startHarness(disk = new SimulatedDisk()): HostHarness {
   let nowMs = 1_000;

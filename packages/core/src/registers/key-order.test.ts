@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { createSeededRandom } from '../verification/simulation/world/disk.test-support.ts';
+import { createSeededRandom } from '../../test/verification/simulation/world/disk.ts';
 import { compareCodeUnits } from './code-unit-order.ts';
 import { KeyOrder } from './key-order.ts';
 

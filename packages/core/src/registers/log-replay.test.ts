@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { createSeededRandom } from '../../test/verification/simulation/world/disk.ts';
 import { ByteReader, encodeToBytes, utf8 } from '../base/bytes.ts';
-import { createSeededRandom } from '../verification/simulation/world/disk.test-support.ts';
 import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
 import type { DiskOperation, World } from '../world/world.ts';
 import { RegistersHost } from './index.ts';

@@ -1,8 +1,8 @@
 /** Compares the store with a model that keeps every version that it was ever given. */
 import { describe, expect, it } from 'vitest';
+import { createSeededRandom } from '../../test/verification/simulation/world/disk.ts';
 import { ByteReader, encodeToBytes } from '../base/bytes.ts';
 import { DottedVersionVectorSet, VectorClock } from '../clocks/index.ts';
-import { createSeededRandom } from '../verification/simulation/world/disk.test-support.ts';
 import { decodeRegisterRecord, encodeRegisterRecord, type RegisterRecord } from './record.ts';
 import { REGISTER_RULES } from './rules.ts';
 import { addSiblingVersion } from './siblings.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { createSeededRandom } from '../verification/simulation/world/disk.test-support.ts';
+import { createSeededRandom } from '../../test/verification/simulation/world/disk.ts';
 import { NONE } from './rows.ts';
 import { hashKey, STRIPE_COUNT, Stripes } from './stripes.ts';
 

@@ -1,7 +1,7 @@
 import { Run } from '@polder/core/simulation';
 import { expect, onTestFinished, test } from 'vitest';
+import { createTestRun } from '../../test/engine/session.ts';
 import { parseAddress } from '../run/address.ts';
-import { createTestRun } from './session.test-support.ts';
 
 /** Turns an endless search for an event into an error, because a test's timeout cannot interrupt a loop. */
 function limitSteps(): void {

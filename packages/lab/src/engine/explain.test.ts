@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { createTestRun } from '../../test/engine/session.ts';
 import { replaceIdsWithNames } from '../run/scene.ts';
-import { createTestRun } from './session.test-support.ts';
 
 test('member ids are replaced by the letters shown in the cluster diagram', () => {
   expect(replaceIdsWithNames('Member 2 sends vote {term: 2} to members 1, 3 and 4.')).toBe(

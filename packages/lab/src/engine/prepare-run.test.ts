@@ -1,11 +1,11 @@
 import { generalRegisters } from '@polder/core/protocols/internal';
 import { registers } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
+import { createTestRun } from '../../test/engine/session.ts';
 import { parseAddress } from '../run/address.ts';
 import type { AnyScenario } from './engine.ts';
 import { createGenericEngine } from './generic-engine.ts';
 import { prepareRun } from './prepare-run.ts';
-import { createTestRun } from './session.test-support.ts';
 
 test('without generated faults, the registers get only the user’s faults, and their clients work', async () => {
   const { run, settle } = createTestRun();

@@ -2,6 +2,7 @@ import type { LogView } from '@polder/core/internal';
 import type { PbftProcess } from '@polder/core/protocols/internal';
 import { type ProtocolTypes, RandomStreams, Timeline } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
+import { createTestRun } from '../../test/engine/session.ts';
 import { linksIsolating } from '../ring/partition.ts';
 import { parseAddress } from '../run/address.ts';
 import type { Change } from '../run/changes.ts';
@@ -9,7 +10,6 @@ import { Recording } from '../run/recording.ts';
 import { type Scene, sceneAt } from '../run/scene.ts';
 import { loadEngine, prepareRun } from './prepare-run.ts';
 import { RecordedRun, type RecorderSlot } from './recorded-run.ts';
-import { createTestRun } from './session.test-support.ts';
 
 const drawLogs = (scene: Scene | null) =>
   scene?.members.map(({ log }) => log.map(({ text, isCommitted }) => `${text}${isCommitted ? '' : '?'}`).join());

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { createTestRun } from '../engine/session.test-support.ts';
+import { createTestRun } from '../../test/engine/session.ts';
 import { linksIsolating } from '../ring/partition.ts';
 import { parseAddress } from './address.ts';
 import { DEFAULT_PLAYBACK_START } from './playback-start.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { createTestRun } from '../engine/session.test-support.ts';
+import { createTestRun } from '../../test/engine/session.ts';
 import { linksIsolating } from '../ring/partition.ts';
 import { DEFAULT_SETUP } from '../run/setup.ts';
 import { computeBands } from './bands.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { genericError, VirtualPlatform } from '../../test/policy-support.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { classify } from '../classify/classify.ts';
-import { genericError, VirtualPlatform } from '../testing/support.test-support.ts';
 import { isResilienceError, ResilienceError } from './outcome.ts';
 
 test('errors from another copy of the package are recognised', async () => {

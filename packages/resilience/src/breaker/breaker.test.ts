@@ -1,18 +1,11 @@
 import { describe, expect, test } from 'vitest';
+import { Deferred, genericError, httpError, refusedError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { isTransient } from '../classify/classify.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
 import { prometheusText } from '../telemetry/prometheus.ts';
-import {
-  Deferred,
-  genericError,
-  httpError,
-  refusedError,
-  track,
-  VirtualPlatform,
-} from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type BreakerOptions, breaker } from './breaker.ts';
 import type { BreakerChange, BreakerSnapshot } from './breaker-core.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { genericError, VirtualPlatform } from '../../test/policy-support.ts';
 import { MemoryVotes } from '../testing/memory-votes.ts';
-import { genericError, VirtualPlatform } from '../testing/support.test-support.ts';
 import { type SharedBreaker, sharedBreaker } from './shared-breaker.ts';
 
 function createFleet(size: number, quorum: number) {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { Deferred, track, VirtualPlatform } from '../testing/support.test-support.ts';
+import { Deferred, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { type BulkheadOptions, bulkhead } from './bulkhead.ts';
 
 function setUp(options: Omit<BulkheadOptions, 'runtime'>) {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import { httpError, refusedError, resetError } from '../../test/policy-support.ts';
 import { ResilienceError } from '../base/outcome.ts';
-import { httpError, refusedError, resetError } from '../testing/support.test-support.ts';
 import { classify, isTargetFailure } from './classify.ts';
 
 type Fields = Readonly<Record<string, unknown>>;

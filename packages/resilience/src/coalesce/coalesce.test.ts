@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { Deferred, genericError, refusedError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
-import { Deferred, genericError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { coalesce } from './coalesce.ts';
 
 function setUp() {

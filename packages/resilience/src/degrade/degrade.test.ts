@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import { Deferred, genericError, httpError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import type { Outcome } from '../base/outcome.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { isTransient } from '../classify/classify.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { Deferred, genericError, httpError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { fallback } from './fallback.ts';
 import { staleCache } from './stale-cache.ts';

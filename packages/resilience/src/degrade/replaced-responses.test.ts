@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { PassThrough, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { describe, expect, test } from 'vitest';
+import { VirtualPlatform } from '../../test/policy-support.ts';
 import { coalesce, fallback, pipeline, service, staleCache } from '../index.ts';
-import { VirtualPlatform } from '../testing/support.test-support.ts';
 
 /** Returns a 503 whose body stays open until `finish`. */
 function createResponse() {

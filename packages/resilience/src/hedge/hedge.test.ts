@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
+import { genericError, refusedError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { isTransient } from '../classify/classify.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
-import { genericError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type HedgeOptions, hedge } from './hedge.ts';
 

@@ -1,10 +1,10 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { genericError, httpError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { isTransient } from '../classify/classify.ts';
 import { coalesce } from '../coalesce/coalesce.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
-import { genericError, httpError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { adaptiveLimit } from './adaptive-limit.ts';
 import { AimdLimit, GradientLimit } from './limit-algorithm.ts';

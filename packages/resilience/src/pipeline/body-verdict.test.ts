@@ -1,7 +1,7 @@
 import { buffer } from 'node:stream/consumers';
 import { describe, expect, test } from 'vitest';
+import { resetError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { type BreakerOptions, breaker, bulkhead, hedge, pipeline, service, throttle } from '../index.ts';
-import { resetError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 
 /** A response whose body the test ends. */
 function createResponse() {

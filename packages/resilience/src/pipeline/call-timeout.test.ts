@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { Deferred, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { breaker, coalesce, retry, service } from '../index.ts';
-import { Deferred, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import type { Context } from './context.ts';
 
 const TIMED_OUT = { state: 'failed', error: { code: 'TIMEOUT' } };

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
+import { Deferred, genericError, refusedError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { retry } from '../retry/retry.ts';
-import { Deferred, genericError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { pipeline } from './pipeline.ts';
 import type { PipelineEvent } from './reporter.ts';

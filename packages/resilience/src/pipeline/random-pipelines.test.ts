@@ -1,6 +1,7 @@
 /** Property tests of random pipelines with random work: calls settle, and no slot, timer or queue entry leaks. */
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { genericError, httpError, refusedError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { type Bulkhead, bulkhead } from '../bulkhead/bulkhead.ts';
 import { coalesce } from '../coalesce/coalesce.ts';
@@ -12,7 +13,6 @@ import { rateLimit } from '../limits/rate-limit.ts';
 import { throttle } from '../limits/throttle.ts';
 import { retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { genericError, httpError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import type { Work } from './call.ts';
 import { Pipeline } from './pipeline.ts';

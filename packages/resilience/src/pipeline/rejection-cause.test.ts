@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { track, VirtualPlatform } from '../../test/policy-support.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { coalesce } from '../coalesce/coalesce.ts';
@@ -6,7 +7,6 @@ import { fallback } from '../degrade/fallback.ts';
 import { hedge } from '../hedge/hedge.ts';
 import { retry } from '../retry/retry.ts';
 import type { Runtime } from '../runtime/runtime.ts';
-import { track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { pipeline } from './pipeline.ts';
 
 describe('the `cause` of the error when a policy rejects a retry', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { genericError, VirtualPlatform } from '../../test/policy-support.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
-import { genericError, VirtualPlatform } from '../testing/support.test-support.ts';
 import { registry } from './registry.ts';
 
 describe('a registry', () => {

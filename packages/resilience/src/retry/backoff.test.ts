@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
+import { refusedError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { retry } from './retry.ts';
 import { type BackoffGrowth, backoffMs, type Jitter } from './retry-core.ts';
 

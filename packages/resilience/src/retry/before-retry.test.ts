@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { Deferred, refusedError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
-import { Deferred, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { retry } from './retry.ts';
 

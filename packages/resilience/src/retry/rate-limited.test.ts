@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { httpError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { pipeline, rateLimit, retry, retryBudget } from '../index.ts';
-import { httpError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 
 test('only attempts that pass the rate limit consume the retry budget', async () => {
   const clock = new VirtualPlatform();

@@ -7,7 +7,7 @@ import {
   resetError,
   track,
   VirtualPlatform,
-} from '../testing/support.test-support.ts';
+} from '../../test/policy-support.ts';
 import { retry } from './retry.ts';
 import { retryBudget } from './retry-core.ts';
 

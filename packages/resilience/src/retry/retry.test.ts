@@ -1,10 +1,4 @@
 import { describe, expect, test, vi } from 'vitest';
-import { breaker } from '../breaker/breaker.ts';
-import { bulkhead } from '../bulkhead/bulkhead.ts';
-import { isTransient } from '../classify/classify.ts';
-import { retryAfterOf } from '../http/retry-after.ts';
-import { pipeline } from '../pipeline/pipeline.ts';
-import { Runtime } from '../runtime/runtime.ts';
 import {
   genericError,
   httpError,
@@ -12,7 +6,13 @@ import {
   resetError,
   track,
   VirtualPlatform,
-} from '../testing/support.test-support.ts';
+} from '../../test/policy-support.ts';
+import { breaker } from '../breaker/breaker.ts';
+import { bulkhead } from '../bulkhead/bulkhead.ts';
+import { isTransient } from '../classify/classify.ts';
+import { retryAfterOf } from '../http/retry-after.ts';
+import { pipeline } from '../pipeline/pipeline.ts';
+import { Runtime } from '../runtime/runtime.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { type RetryOptions, retry } from './retry.ts';
 import { type BackoffGrowth, type Jitter, retryBudget } from './retry-core.ts';

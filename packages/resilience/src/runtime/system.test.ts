@@ -1,8 +1,8 @@
 import { mock } from 'node:test';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { refusedError, track } from '../../test/policy-support.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { retry } from '../retry/retry.ts';
-import { refusedError, track } from '../testing/support.test-support.ts';
 import { timeout } from '../timeout/timeout.ts';
 import { SystemClock } from './system.ts';
 

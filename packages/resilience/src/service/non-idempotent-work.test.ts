@@ -1,7 +1,6 @@
 /** When work that is not idempotent runs a second time. */
 import { channel } from 'node:diagnostics_channel';
 import { describe, expect, test } from 'vitest';
-import { ResilienceError, type RetryOptions, retry, service } from '../index.ts';
 import {
   genericError,
   httpError,
@@ -9,7 +8,8 @@ import {
   resetError,
   track,
   VirtualPlatform,
-} from '../testing/support.test-support.ts';
+} from '../../test/policy-support.ts';
+import { ResilienceError, type RetryOptions, retry, service } from '../index.ts';
 
 type Work = () => unknown;
 type Run = (work: Work, clock: VirtualPlatform) => Promise<unknown>;

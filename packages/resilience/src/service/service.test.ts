@@ -1,4 +1,5 @@
 import { describe, expect, expectTypeOf, test } from 'vitest';
+import { Deferred, refusedError, resetError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { fallback } from '../degrade/fallback.ts';
@@ -8,7 +9,6 @@ import { throttle } from '../limits/throttle.ts';
 import { retry } from '../retry/retry.ts';
 import { retryBudget } from '../retry/retry-core.ts';
 import { Runtime } from '../runtime/runtime.ts';
-import { Deferred, refusedError, resetError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { type ServiceOptions, service } from './service.ts';
 
 const USERS_URL = 'http://users/';

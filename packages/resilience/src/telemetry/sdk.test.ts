@@ -9,11 +9,11 @@ import {
 } from '@opentelemetry/sdk-metrics';
 import { InMemorySpanExporter, type ReadableSpan, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { genericError, refusedError, VirtualPlatform } from '../../test/policy-support.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { registry } from '../registry/registry.ts';
 import { retry } from '../retry/retry.ts';
-import { genericError, refusedError, VirtualPlatform } from '../testing/support.test-support.ts';
 import { observe, telemetry } from './opentelemetry.ts';
 
 const spanExporter = new InMemorySpanExporter();

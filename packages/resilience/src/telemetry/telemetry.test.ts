@@ -1,11 +1,11 @@
 import type { Meter, Span, Tracer } from '@opentelemetry/api';
 import { describe, expect, test } from 'vitest';
+import { genericError, refusedError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { breaker } from '../breaker/breaker.ts';
 import { bulkhead } from '../bulkhead/bulkhead.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { registry } from '../registry/registry.ts';
 import { retry } from '../retry/retry.ts';
-import { genericError, refusedError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { observe, telemetry } from './opentelemetry.ts';
 import { prometheusText } from './prometheus.ts';
 

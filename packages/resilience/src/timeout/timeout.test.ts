@@ -1,10 +1,10 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { describe, expect, test } from 'vitest';
+import { genericError, track, VirtualPlatform } from '../../test/policy-support.ts';
 import { hedge } from '../hedge/hedge.ts';
 import type { Context } from '../pipeline/context.ts';
 import { pipeline } from '../pipeline/pipeline.ts';
 import { retry } from '../retry/retry.ts';
-import { genericError, track, VirtualPlatform } from '../testing/support.test-support.ts';
 import { type TimeoutOptions, timeout } from './timeout.ts';
 
 const hang = () => new Promise<never>(() => {});

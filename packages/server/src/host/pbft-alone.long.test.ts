@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { afterEach, expect, it } from 'vitest';
+import { MEMBER_NAMES, pbftOptions } from '../../test/pbft.ts';
 import { LocalNetwork, type Member, startMember } from '../index.ts';
-import { MEMBER_NAMES, pbftOptions } from '../testing/pbft.test-support.ts';
 
 let members: Member[] = [];
 

@@ -11,10 +11,10 @@ import {
 } from '@polder/test-support/in-process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { Client } from '../../test/client.ts';
+import { DASHBOARD_SERIES, LEGACY_SERIES, type Series } from '../../test/etcd-series.ts';
+import { type Metric, parsePrometheus, total } from '../../test/prometheus-text.ts';
 import type { Member } from '../index.ts';
-import { Client } from '../testing/client.ts';
-import { DASHBOARD_SERIES, LEGACY_SERIES, type Series } from '../testing/etcd-series.ts';
-import { type Metric, parsePrometheus, total } from '../testing/prometheus-text.ts';
 
 type StatusPage = Readonly<Record<string, number | string | null>>;
 

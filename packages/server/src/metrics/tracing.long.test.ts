@@ -13,8 +13,8 @@ import {
   withCurrentRoles,
 } from '@polder/test-support/in-process-cluster';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { Client } from '../../test/client.ts';
 import { type Member, startMember } from '../embed/member/member.ts';
-import { Client } from '../testing/client.ts';
 import { startProposalSpan } from './tracing.ts';
 
 const TRACE_ID = '4bf92f3577b34da6a3ce929d0e0e4736';

@@ -14,9 +14,9 @@ import { closeMembers } from '@polder/test-support/in-process-cluster';
 import { setLinks } from '@polder/test-support/links';
 import { retryOn } from '@polder/test-support/waiting';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { startRegistersCluster } from '../../test/registers.ts';
 import { withGrpcErrors } from '../api/registers/grpc-failure.ts';
 import { type Member } from '../index.ts';
-import { startRegistersCluster } from '../testing/registers.ts';
 import { RegisterError } from './error.ts';
 
 interface RpcResponse {

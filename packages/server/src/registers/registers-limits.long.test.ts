@@ -9,10 +9,10 @@ import { setLinks } from '@polder/test-support/links';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { retryOn } from '@polder/test-support/waiting';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { type Metric, parsePrometheus } from '../../test/prometheus-text.ts';
+import { startRegistersCluster, startRegistersMember } from '../../test/registers.ts';
 import type { Member } from '../embed/member/member.ts';
 import { type FileSystem, realFileSystem } from '../storage/disk/file-system.ts';
-import { type Metric, parsePrometheus } from '../testing/prometheus-text.ts';
-import { startRegistersCluster, startRegistersMember } from '../testing/registers.ts';
 
 let directory: string;
 

@@ -6,10 +6,10 @@ import { closeMembers } from '@polder/test-support/in-process-cluster';
 import { freePort } from '@polder/test-support/ports';
 import { retryOn, waitFor } from '@polder/test-support/waiting';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { startRegistersCluster, startRegistersMember } from '../../test/registers.ts';
 import { CHANNELS } from '../base/channels.ts';
 import { type Member, startMember } from '../embed/member/member.ts';
 import { LocalNetwork } from '../host/local-network.ts';
-import { startRegistersCluster, startRegistersMember } from '../testing/registers.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
 const LONG_TIMEOUT = { timeoutMs: 60_000 };

@@ -7,8 +7,8 @@ import { setLinks } from '@polder/test-support/links';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { retryOn, waitFor } from '@polder/test-support/waiting';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { startRegistersCluster, startRegistersMember } from '../../test/registers.ts';
 import { type Member, startMember } from '../index.ts';
-import { startRegistersCluster, startRegistersMember } from '../testing/registers.ts';
 import { RegistersClient, type RegisterWriteOptions } from './registers-client.ts';
 
 let directory: string;

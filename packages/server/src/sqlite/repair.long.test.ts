@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { numbersCte, queryColumn, SqliteCluster, startSingleMember } from './cluster.test-support.ts';
+import { numbersCte, queryColumn, SqliteCluster, startSingleMember } from '../../test/sqlite/cluster.ts';
 import { type ReplicatedSqlite, replicatedSqlite } from './index.ts';
 
 const SCHEMA = `create table accounts (note text); insert into accounts values ('balance=1000'); create table others (n); ${numbersCte(5)} insert into others select i from n`;

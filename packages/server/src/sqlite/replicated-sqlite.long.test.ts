@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { numbersCte, queryColumn, SHORT_LOG, SqliteCluster, startSingleMember } from './cluster.test-support.ts';
+import { numbersCte, queryColumn, SHORT_LOG, SqliteCluster, startSingleMember } from '../../test/sqlite/cluster.ts';
 import type { Sql } from './index.ts';
 
 const CREATE_SEATS = `create table seats (id integer primary key, customer text); ${numbersCte(50)} insert into seats (id) select i from n`;

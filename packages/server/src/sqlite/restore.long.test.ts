@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
-import { NAMES, numbersCte, queryColumn, SqliteCluster, startSingleMember } from './cluster.test-support.ts';
+import { NAMES, numbersCte, queryColumn, SqliteCluster, startSingleMember } from '../../test/sqlite/cluster.ts';
 import { restoreSqlite } from './index.ts';
 
 const CREATE_NOTES = `create table notes (text text); ${numbersCte(2_000)} insert into notes select printf('%100d', i) from n`;

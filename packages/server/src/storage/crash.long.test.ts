@@ -12,7 +12,7 @@ import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 
-const FIXTURE = fileURLToPath(new URL('../testing/crash.fixture.ts', import.meta.url));
+const FIXTURE = fileURLToPath(new URL('../../test/crash.ts', import.meta.url));
 const FAST_TIMING = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 2_000_000 };
 const NO_CRASH_POINT = 'nowhere';
 /**

@@ -6,11 +6,11 @@ import { createInterface } from 'node:readline';
 import { utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
-import { fillStore, TestStore } from './test-store.test-support.ts';
+import { fillStore, TestStore } from '../../test/storage/test-store.ts';
 
 const NEVER_ABORTED = new AbortController().signal;
 const STORE_FILES = ['store-0-0', 'store-0-0-lock'];
-const PROGRAM = join(import.meta.dirname, 'defragment.test-support.ts');
+const PROGRAM = join(import.meta.dirname, '../../test/storage/defragment.ts');
 
 async function openFilledStore(): Promise<{ path: string; store: TestStore }> {
   const path = join(temporaryDirectory(), 'store-0-0');

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, expect, it } from 'vitest';
 
-const FIXTURE = fileURLToPath(new URL('../testing/full-disk.fixture.ts', import.meta.url));
+const FIXTURE = fileURLToPath(new URL('../../test/full-disk.ts', import.meta.url));
 const run = promisify(execFile);
 let mountPoint: string;
 

@@ -5,7 +5,7 @@ import { defined, encodeVersionUpgrade, utf8 } from '@polder/core/internal';
 import { CHECKSUM_RULES } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
-import { TestStore } from './test-store.test-support.ts';
+import { TestStore } from '../../test/storage/test-store.ts';
 
 const CORRUPT_STORE = expect.objectContaining({ code: 'CorruptStore' });
 const PAGE_BYTES = 4_096;

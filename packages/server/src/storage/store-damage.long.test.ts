@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path';
 import { type DiskResult, PolderError, utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { fillStore, TestStore } from '../../test/storage/test-store.ts';
 import { LmdbEngine } from './lmdb-engine.ts';
-import { fillStore, TestStore } from './test-store.test-support.ts';
 
 const CORRUPT_STORE = { code: 'CorruptStore' };
 
@@ -28,7 +28,7 @@ function flipBitInEachMatch(path: string, text: string, offset: number, bitMask 
 }
 
 test('bit flips, zeroed pages and truncation yield correct data or CorruptStore, never a crash (T10)', () => {
-  const fixture = join(import.meta.dirname, 'store-damage.test-support.ts');
+  const fixture = join(import.meta.dirname, '../../test/storage/store-damage.ts');
   const args = [fixture, temporaryDirectory(), '0', '150'];
   const { stdout, stderr, status } = spawnSync(process.execPath, args, { encoding: 'utf8', timeout: 110_000 });
   const lines = stdout.trimEnd().split('\n');

@@ -105,7 +105,7 @@ describe('a single member', () => {
 
   it('leaves no timer, socket or file open when it is closed', async () => {
     const dataDirectory = temporaryDirectory();
-    const fixture = fileURLToPath(new URL('../testing/exit.fixture.ts', import.meta.url));
+    const fixture = fileURLToPath(new URL('../../test/exit.ts', import.meta.url));
     const { stdout } = await promisify(execFile)(process.execPath, [fixture, dataDirectory], { timeout: 120_000 });
     expect(JSON.parse(stdout)).toEqual({ outcome: 'unknown', held: [], files: [] });
   });

@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
+import { MEMBER_NAMES, pbftOptions } from '../../test/pbft.ts';
 import { LocalNetwork, type Member, startMember, text } from '../index.ts';
-import { MEMBER_NAMES, pbftOptions } from '../testing/pbft.test-support.ts';
 
 const readValue = async (member: Member, key: string) => text((await member.get(key))?.value ?? new Uint8Array(0));
 

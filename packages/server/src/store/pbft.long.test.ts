@@ -1,8 +1,8 @@
 /** Tests an in-process PBFT cluster. */
 import { generateKeyPairSync } from 'node:crypto';
 import { afterEach, expect, it } from 'vitest';
+import { MEMBER_NAMES, pbftOptions, privateKeyOption, publicKeys } from '../../test/pbft.ts';
 import { LocalNetwork, type Member, startMember, text } from '../index.ts';
-import { MEMBER_NAMES, pbftOptions, privateKeyOption, publicKeys } from '../testing/pbft.test-support.ts';
 
 let runningMembers: Member[] = [];
 

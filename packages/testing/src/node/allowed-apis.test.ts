@@ -51,7 +51,7 @@ const REFUSED_APIS: Readonly<Record<string, string>> = {
 };
 
 it('classifies every module, export and global of this Node, and refuses those of a later Node', () => {
-  const fixture = join(import.meta.dirname, 'allowed-apis.fixture.ts');
+  const fixture = join(import.meta.dirname, '../../test/node/allowed-apis.ts');
   const refusedModules = REFUSED_MODULES.split(/\s+/).map((name) => `node:${name}`);
   const args = ['--no-warnings', fixture, temporaryDirectory(), ...refusedModules];
   const { unusable, unguarded } = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' })) as {

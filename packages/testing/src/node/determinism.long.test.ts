@@ -5,8 +5,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
-import { fingerprintRun } from './determinism.fixture.ts';
-import { runProgram } from './run-program.test-support.ts';
+import { fingerprintRun } from '../../test/node/determinism.ts';
+import { runProgram } from '../../test/node/run-program.ts';
 
 const SERVICE = `
   import { randomUUID } from 'node:crypto';
@@ -27,7 +27,7 @@ it('the same seed gives the same run, both in this process and in a new one', as
   const fingerprint = await fingerprintRun(file, 3);
   expect(await fingerprintRun(file, 3)).toBe(fingerprint);
   expect(await fingerprintRun(file, 4)).not.toBe(fingerprint);
-  const fixture = fileURLToPath(new URL('determinism.fixture.ts', import.meta.url));
+  const fixture = fileURLToPath(new URL('../../test/node/determinism.ts', import.meta.url));
   const { stdout } = await promisify(execFile)(process.execPath, [fixture, file]);
   expect(stdout).toBe(fingerprint);
 });

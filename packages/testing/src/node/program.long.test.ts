@@ -3,8 +3,8 @@ import { createRequire } from 'node:module';
 import type * as net from 'node:net';
 import { crash, restartAll, seconds, vacuityWarnings } from '@polder/core/simulation';
 import { expect, it } from 'vitest';
+import { runProgram } from '../../test/node/run-program.ts';
 import type { HostService } from './program.ts';
-import { runProgram } from './run-program.test-support.ts';
 
 it('lets a program call an external API host, and never routes clients to that host', async () => {
   const contactedMembers = new Set<number>();

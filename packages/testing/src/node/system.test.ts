@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
-import { runProgram } from './run-program.test-support.ts';
+import { runProgram } from '../../test/node/run-program.ts';
 
 const sorted = (lines: readonly string[]): string[] => [...lines].sort();
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { runProgram } from './run-program.test-support.ts';
+import { runProgram } from '../../test/node/run-program.ts';
 
 const IMPORTS = `
   import { AsyncLocalStorage } from 'node:async_hooks';

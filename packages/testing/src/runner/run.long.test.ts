@@ -11,10 +11,10 @@ import {
   scenario,
 } from '@polder/core/simulation';
 import { describe, expect, test } from 'vitest';
+import { createBookingScenario, createTicketShop } from '../../test/runner/ticket-shop.ts';
 import type { NodeProgram } from '../maelstrom/index.ts';
 import { nodes } from '../runtime/nodes.ts';
 import { play, record, replay, run, shrink } from './run.ts';
-import { createBookingScenario, createTicketShop } from './ticket-shop.test-support.ts';
 
 const buggyShop = createBookingScenario(createTicketShop(true));
 const correctShop = createBookingScenario(createTicketShop(false));
@@ -33,7 +33,7 @@ describe('asynchronous members', () => {
     const quotePath = (name: string): string => JSON.stringify(fileURLToPath(new URL(name, import.meta.url)));
     const program = `
       import { record } from ${quotePath('./run.ts')};
-      import { createBookingScenario, createTicketShop } from ${quotePath('./ticket-shop.test-support.ts')};
+      import { createBookingScenario, createTicketShop } from ${quotePath('../../test/runner/ticket-shop.ts')};
       process.stdout.write((await record(createBookingScenario(createTicketShop(false)), 7)).hash);
     `;
     const flags = ['--input-type=module', '-e'];

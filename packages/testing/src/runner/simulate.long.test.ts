@@ -4,9 +4,9 @@ import { resolve } from 'node:path';
 import { check, leaderChurn } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, type MockInstance, test, vi } from 'vitest';
+import { createBookingScenario, createTicketShop } from '../../test/runner/ticket-shop.ts';
 import { run } from './run.ts';
 import { simulate } from './simulate.ts';
-import { createBookingScenario, createTicketShop } from './ticket-shop.test-support.ts';
 
 const buggyShop = createBookingScenario(createTicketShop(true));
 const correctShop = createBookingScenario(createTicketShop(false));

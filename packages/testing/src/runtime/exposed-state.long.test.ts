@@ -1,8 +1,8 @@
 /** Tests that caching the exposed states never hides a change from `always` or `settled`. */
 import { aimAt, crash, scenario, seconds } from '@polder/core/simulation';
 import { describe, expect, it, vi } from 'vitest';
+import { runProgram as runPrintingProgram } from '../../test/node/run-program.ts';
 import type { Client } from '../node/program.ts';
-import { runProgram as runPrintingProgram } from '../node/run-program.test-support.ts';
 import { play } from '../runner/run.ts';
 import type { States } from './host.ts';
 import { nodes } from './nodes.ts';

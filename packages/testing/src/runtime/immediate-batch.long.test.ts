@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { runProgram } from '../node/run-program.test-support.ts';
+import { runProgram } from '../../test/node/run-program.ts';
 
 it.each([
   ['an exception', "process.nextTick(() => { throw new Error('thrown'); });"],

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { history, type PartialOperation } from '../history.test-support.ts';
+import { history, type PartialOperation } from '../../../test/maelstrom/history.ts';
 import { checkCounter } from './counter.ts';
 import { checkEcho } from './echo.ts';
 import { checkLinearizableKeyValue, toRegisterHistory } from './lin-kv.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { history, type PartialOperation } from '../history.test-support.ts';
+import { history, type PartialOperation } from '../../../test/maelstrom/history.ts';
 import { checkLog, type OffsetMessage } from './kafka-checker.ts';
 import type { Operation } from './workload.ts';
 

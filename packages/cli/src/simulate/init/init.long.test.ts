@@ -4,10 +4,10 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { record } from '@polder/testing';
 import { expect, test } from 'vitest';
+import { createFolder } from '../../../test/simulate/init/project.ts';
 import type { Terminal } from '../../terminal.ts';
 import type { TriedRoute } from './explorer.ts';
 import { type InitFlags, init } from './init.ts';
-import { createFolder } from './project.test-support.ts';
 
 function createService(files: Parameters<typeof createFolder>[0]): string {
   const folder = createFolder(files);

@@ -1,8 +1,8 @@
 /** Tests what `polder hunt --init` reads from a project's files. */
 import { expect, test } from 'vitest';
+import { createFolder } from '../../../test/simulate/init/project.ts';
 import { findDatabases, readSchema } from './databases.ts';
 import { buildEnvironment, guessVariables, redact } from './environment.ts';
-import { createFolder } from './project.test-support.ts';
 import { Project } from './project.ts';
 import { parseDocument, parseOpenApiRoutes } from './routes.ts';
 import { findStartCommands } from './start.ts';

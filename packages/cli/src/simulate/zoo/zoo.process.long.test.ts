@@ -1,6 +1,6 @@
 import type { StoryStep } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
-import { startPolder } from '../../processes.test-support.ts';
+import { startPolder } from '../../../test/processes.ts';
 
 async function runZoo(...args: string[]): Promise<string> {
   const run = startPolder(['zoo', '--bug', ...args]);

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
+import { startVirtualStore } from '../../../test/virtual-store.ts';
 import type { Queue, Store } from '../../store/types.ts';
-import { startVirtualStore } from '../../testing/virtual-store.ts';
 
 const ADDS: Record<string, (queue: Queue<number>, store: Store) => Promise<unknown>> = {
   delayed: (queue) => queue.add(1, { id: 'A', after: '1h' }),

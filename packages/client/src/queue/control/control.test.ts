@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { startVirtualStore } from '../../testing/virtual-store.ts';
+import { startVirtualStore } from '../../../test/virtual-store.ts';
 
 test('cancelAll removes ready, delayed and keyed jobs, and the key stays usable', async () => {
   const { store, clock } = startVirtualStore();

@@ -5,8 +5,8 @@
 import { ContractContext } from '@polder/test-support/contracts/world';
 import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
+import { createVirtualWorld } from '../../../test/worlds.ts';
 import type { AttemptResult, Job, Queue } from '../../store/types.ts';
-import { createVirtualWorld } from '../../testing/worlds.ts';
 
 const SECOND = 1_000;
 

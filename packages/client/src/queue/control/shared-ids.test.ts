@@ -1,9 +1,9 @@
 /** Tests jobs that share an id, which can happen after `add` is called with the option `replace`. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { VirtualClock } from '../../../test/virtual-clock.ts';
+import { VirtualServer } from '../../../test/virtual-server.ts';
 import { withRecipes } from '../../connect/with-recipes.ts';
 import type { Queue } from '../../store/types.ts';
-import { VirtualClock } from '../../testing/virtual-clock.ts';
-import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
 
 const SECOND = 1_000;

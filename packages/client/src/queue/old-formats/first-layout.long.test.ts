@@ -1,11 +1,11 @@
 import { inspect } from 'node:util';
 import { readExpected } from '@polder/test-support/release-archives';
 import { afterEach, expect, test } from 'vitest';
+import { VirtualClock } from '../../../test/virtual-clock.ts';
+import { VirtualServer } from '../../../test/virtual-server.ts';
 import { withRecipes } from '../../connect/with-recipes.ts';
 import { bytes, put } from '../../store/operations.ts';
 import { ClientError } from '../../support/error.ts';
-import { VirtualClock } from '../../testing/virtual-clock.ts';
-import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
 
 /**

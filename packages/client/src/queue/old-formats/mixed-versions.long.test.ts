@@ -4,12 +4,12 @@ import { pathToFileURL } from 'node:url';
 import { buildRelease, isInHistory, LATEST_RELEASE } from '@polder/test-support/releases';
 import { seedCount } from '@polder/test-support/seeds';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { VirtualClock } from '../../../test/virtual-clock.ts';
+import { type Handler, SECOND } from '../../../test/virtual-queues.ts';
+import { VirtualServer } from '../../../test/virtual-server.ts';
 import { withRecipes } from '../../connect/with-recipes.ts';
 import { bytes } from '../../store/operations.ts';
 import type { Job, Queue, WorkOptions } from '../../store/types.ts';
-import { VirtualClock } from '../../testing/virtual-clock.ts';
-import { type Handler, SECOND } from '../../testing/virtual-queues.ts';
-import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
 import { prefixEnd, QueueKeys } from '../layout/keys.ts';
 

@@ -1,10 +1,10 @@
 import { readExpected } from '@polder/test-support/release-archives';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { VirtualClock } from '../../../test/virtual-clock.ts';
+import { VirtualServer } from '../../../test/virtual-server.ts';
 import { withRecipes } from '../../connect/with-recipes.ts';
 import { Catalogue } from '../../queue-page/catalogue.ts';
 import type { Job, Queue, Store } from '../../store/types.ts';
-import { VirtualClock } from '../../testing/virtual-clock.ts';
-import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
 import { formatTime } from '../layout/sort-keys.ts';
 

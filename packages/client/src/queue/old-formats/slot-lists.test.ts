@@ -1,8 +1,8 @@
 import { readExpected } from '@polder/test-support/release-archives';
 import { expect, onTestFinished, test } from 'vitest';
+import { VirtualClock } from '../../../test/virtual-clock.ts';
+import { VirtualServer } from '../../../test/virtual-server.ts';
 import { withRecipes } from '../../connect/with-recipes.ts';
-import { VirtualClock } from '../../testing/virtual-clock.ts';
-import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
 
 /** Two groups with a limit of 2. The first two jobs of each hold named slots, and wait an hour for a retry. */

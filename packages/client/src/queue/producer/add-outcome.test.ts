@@ -1,9 +1,9 @@
 import { failureOf } from '@polder/test-support/failure';
 import { expect, onTestFinished, test } from 'vitest';
+import { VirtualClock } from '../../../test/virtual-clock.ts';
+import { VirtualServer } from '../../../test/virtual-server.ts';
 import { withRecipes } from '../../connect/with-recipes.ts';
 import { ClientError } from '../../support/error.ts';
-import { VirtualClock } from '../../testing/virtual-clock.ts';
-import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
 
 const RESPONSE_LOST = new ClientError('Unknown', 'unknown', 'The response was lost.');

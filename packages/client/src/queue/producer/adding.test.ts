@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
-import { startVirtualStore } from '../../testing/virtual-store.ts';
+import { startVirtualStore } from '../../../test/virtual-store.ts';
 
 const HOUR = 3_600_000;
 

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { startVirtualStore } from '../../testing/virtual-store.ts';
+import { startVirtualStore } from '../../../test/virtual-store.ts';
 
 test('a delayed attempt of an add does not bring back its discarded job (Q1)', async () => {
   const { store, client } = startVirtualStore();

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import type { Fault } from '../../../test/virtual-server.ts';
+import { startVirtualStore } from '../../../test/virtual-store.ts';
 import type { Job, Store } from '../../store/types.ts';
-import type { Fault } from '../../testing/virtual-server.ts';
-import { startVirtualStore } from '../../testing/virtual-store.ts';
 
 const DAY = 24 * 3_600_000;
 

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
+import { START_WALL_MS } from '../../../test/virtual-clock.ts';
+import { type Handler, HOUR, SECOND, startQueues } from '../../../test/virtual-queues.ts';
 import type { Job } from '../../store/types.ts';
-import { START_WALL_MS } from '../../testing/virtual-clock.ts';
-import { type Handler, HOUR, SECOND, startQueues } from '../../testing/virtual-queues.ts';
 
 const KEPT = { id: 'A', keepResult: '1d' };
 

@@ -1,15 +1,15 @@
 /**
  * A model test of the contract of workflows. Random handlers get messages and cancellations, while their workers are absent,
- * late or killed. `testing/hunt/queue/workflows/oracle.ts` says what each handler must see. The clocks agree and the clients'
+ * late or killed. `test/hunt/queue/workflows/oracle.ts` says what each handler must see. The clocks agree and the clients'
  * requests take no time, so the oracle knows exactly when each message was sent.
  */
 import { seedCount } from '@polder/test-support/seeds';
 import { expect, test } from 'vitest';
-import { Random } from '../../testing/hunt/queue/random.ts';
-import type { Harness } from '../../testing/hunt/queue/workflows/model.ts';
-import { ACTIVE_MS, Workload } from '../../testing/hunt/queue/workflows/workload.ts';
-import { VirtualClock } from '../../testing/virtual-clock.ts';
-import { HOUR, SECOND, startQueues } from '../../testing/virtual-queues.ts';
+import { Random } from '../../../test/hunt/queue/random.ts';
+import type { Harness } from '../../../test/hunt/queue/workflows/model.ts';
+import { ACTIVE_MS, Workload } from '../../../test/hunt/queue/workflows/workload.ts';
+import { VirtualClock } from '../../../test/virtual-clock.ts';
+import { HOUR, SECOND, startQueues } from '../../../test/virtual-queues.ts';
 
 const SEEDS = Array.from({ length: seedCount({ sample: 5, full: 300 }) }, (_, index) => index + 1);
 const ROOT_COUNT = 12;

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
+import { type Handler, SECOND, startQueues } from '../../../test/virtual-queues.ts';
 import type { Job } from '../../store/types.ts';
 import type { ClientError } from '../../support/error.ts';
-import { type Handler, SECOND, startQueues } from '../../testing/virtual-queues.ts';
 
 const KEPT = { id: 'A', keepResult: '1d' };
 const RETRYING = { attempts: 5, retry: () => 10 };

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { startVirtualStore } from '../../../test/virtual-store.ts';
 import type { AttemptResult, Job, WorkOptions } from '../../store/types.ts';
-import { startVirtualStore } from '../../testing/virtual-store.ts';
 
 const HOUR = 3_600_000;
 

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { VirtualClock } from '../../testing/virtual-clock.ts';
+import { VirtualClock } from '../../../test/virtual-clock.ts';
 import { EventLoopMonitor } from './event-loop-monitor.ts';
 
 it.each([

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { startVirtualStore } from '../../testing/virtual-store.ts';
+import { startVirtualStore } from '../../../test/virtual-store.ts';
 
 test('short synchronous jobs run once although together they outlast the lease', async () => {
   const { store, clock } = startVirtualStore();

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { startVirtualStore } from '../../testing/virtual-store.ts';
+import { startVirtualStore } from '../../../test/virtual-store.ts';
 
 /** Starts idle workers, each in its own process. A job's value is its duration. */
 async function startWorkers(count: number, concurrency = 1) {

@@ -3,10 +3,10 @@
  * backlog.
  */
 import { expect, onTestFinished, test } from 'vitest';
+import { VirtualClock } from '../../../test/virtual-clock.ts';
+import { VirtualServer } from '../../../test/virtual-server.ts';
 import { withRecipes } from '../../connect/with-recipes.ts';
 import type { BasicStore } from '../../store/types.ts';
-import { VirtualClock } from '../../testing/virtual-clock.ts';
-import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
 
 const JOBS = 2_000;

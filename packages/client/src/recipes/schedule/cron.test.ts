@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from 'vitest';
+import { VirtualClock } from '../../../test/virtual-clock.ts';
+import { VirtualServer } from '../../../test/virtual-server.ts';
 import { withRecipes } from '../../connect/with-recipes.ts';
 import type { ScheduledRun, ScheduleTimes } from '../../store/types.ts';
-import { VirtualClock } from '../../testing/virtual-clock.ts';
-import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
 import { cronTimetable } from './cron.ts';
 

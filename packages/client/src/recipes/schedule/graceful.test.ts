@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { startVirtualStore } from '../../../test/virtual-store.ts';
 import type { ScheduledRun } from '../../store/types.ts';
-import { startVirtualStore } from '../../testing/virtual-store.ts';
 
 const MINUTE = 60_000;
 

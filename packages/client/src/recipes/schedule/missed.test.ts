@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { START_WALL_MS } from '../../testing/virtual-clock.ts';
-import { startVirtualStore } from '../../testing/virtual-store.ts';
+import { START_WALL_MS } from '../../../test/virtual-clock.ts';
+import { startVirtualStore } from '../../../test/virtual-store.ts';
 
 const MINUTE = 60_000;
 const MINUTELY = [{ every: '1m' }, { cron: '* * * * *' }];

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { startVirtualStore } from '../../testing/virtual-store.ts';
+import { startVirtualStore } from '../../../test/virtual-store.ts';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { startVirtualStore } from '../../testing/virtual-store.ts';
+import { startVirtualStore } from '../../../test/virtual-store.ts';
 
 test.each([1, 3, 5])(
   'with %i holders, waiters read only their predecessors, and all places are used',

@@ -12,7 +12,7 @@ import { watchContract } from '@polder/test-support/contracts/watch-contract';
 import { hasEtcd } from '@polder/test-support/etcd-process';
 import { startEtcd, startPolder } from '@polder/test-support/proxied-server';
 import { describe } from 'vitest';
-import { createRemoteWorld } from '../../testing/worlds.ts';
+import { createRemoteWorld } from '../../../test/worlds.ts';
 
 etcdctlContract('Polder', startPolder);
 describe.runIf(await hasEtcd())('with etcd installed', () => {

@@ -5,7 +5,7 @@ import { type ProxiedServer, startPolder } from '@polder/test-support/proxied-se
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connect } from '../../connect/connect.ts';
 
-const PROGRAM = fileURLToPath(new URL('../../testing/exit.fixture.ts', import.meta.url));
+const PROGRAM = fileURLToPath(new URL('../../../test/exit.ts', import.meta.url));
 
 let server: ProxiedServer;
 

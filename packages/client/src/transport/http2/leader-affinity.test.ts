@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { VirtualClock } from '../../../test/virtual-clock.ts';
 import { StatusResponse } from '../../generated/etcdserverpb/rpc.ts';
-import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { Endpoints } from './endpoints.ts';
 import { LeaderAffinity } from './leader-affinity.ts';
 import type { Traffic } from './member-connection.ts';

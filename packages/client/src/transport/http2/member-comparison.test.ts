@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../testing/virtual-clock.ts';
+import { VirtualClock } from '../../../test/virtual-clock.ts';
 import { CallHistory } from './call-history.ts';
 import type { Endpoint } from './endpoints.ts';
 import { MemberComparison } from './member-comparison.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { ScriptedServer } from '../../../test/scripted-server.ts';
 import { connectBasicStore } from '../../connect/connect.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { type Clock, systemClock } from '../../support/clock.ts';
-import { ScriptedServer } from '../../testing/scripted-server.ts';
 
 const LONG_TIMEOUT = { timeout: '60s' };
 const REFUSAL = new GrpcError(GrpcCode.invalidArgument, 'etcdserver: authentication failed');

@@ -2,10 +2,10 @@
  * Tests permanent failures. They end a connection attempt or a watch immediately, because failing over would not help.
  */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { ScriptedServer } from '../../../test/scripted-server.ts';
 import { connect } from '../../connect/connect.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { systemClock } from '../../support/clock.ts';
-import { ScriptedServer } from '../../testing/scripted-server.ts';
 import { Endpoints } from './endpoints.ts';
 import { Failover } from './failover.ts';
 

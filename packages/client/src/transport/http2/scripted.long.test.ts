@@ -4,13 +4,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort } from '@polder/test-support/ports';
 import { FaultyProxy } from '@polder/test-support/proxy';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { type OpenWatch, ScriptedServer } from '../../../test/scripted-server.ts';
 import { connectBasicStore } from '../../connect/connect.ts';
 import { Event_EventType as EventType } from '../../generated/mvccpb/kv.ts';
 import { GrpcClient } from '../../grpc/client.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import type { BasicStore, Change } from '../../store/types.ts';
 import { type Clock, systemClock, yieldToEventLoop } from '../../support/clock.ts';
-import { type OpenWatch, ScriptedServer } from '../../testing/scripted-server.ts';
 import type { ConnectionEvent } from '../remote/connect-options.ts';
 import { MemberConnection } from './member-connection.ts';
 

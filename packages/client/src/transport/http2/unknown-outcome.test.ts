@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
+import { ScriptedServer } from '../../../test/scripted-server.ts';
 import { connect } from '../../connect/connect.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { PolderMember } from '../../polder.ts';
-import { ScriptedServer } from '../../testing/scripted-server.ts';
 
 test.each([
   [GrpcCode.deadlineExceeded, 'context deadline exceeded'],

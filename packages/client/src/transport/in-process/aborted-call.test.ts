@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { startVirtualStore } from '../../testing/virtual-store.ts';
+import { startVirtualStore } from '../../../test/virtual-store.ts';
 
 test.each(['NoLeader', 'TooManyRequests'])('a call that is aborted after %s is not tried again', async (code) => {
   const { store, client } = startVirtualStore();

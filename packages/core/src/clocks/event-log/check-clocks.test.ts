@@ -1,10 +1,10 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { randomRun } from '../../../test/clocks/event-log/random-run.ts';
 import { VectorClock } from '../vector-clock.ts';
 import type { ClockProblem } from './check-clocks.ts';
 import type { LoggedEvent } from './event.ts';
 import { buildEventLog } from './event-log.ts';
-import { randomRun } from './random-run.test-support.ts';
 
 type Counts = Record<string, number>;
 

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { type RandomRun, randomRun } from '../../../test/clocks/event-log/random-run.ts';
 import { directCauses, shortestChain } from './causal-chain.ts';
 import { inCausalOrder } from './causal-order.ts';
 import type { EventId } from './event.ts';
@@ -7,7 +8,6 @@ import { EventLog } from './event-log.ts';
 import type { EventRanges } from './event-ranges.ts';
 import { EventRecorder } from './event-recorder.ts';
 import { countRaces, findRaces } from './races.ts';
-import { type RandomRun, randomRun } from './random-run.test-support.ts';
 
 const sortAscending = (events: Iterable<EventId>): EventId[] => [...events].sort((a, b) => a - b);
 

@@ -1,7 +1,7 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { randomRun } from '../../../test/clocks/event-log/random-run.ts';
 import { EventLog } from './event-log.ts';
-import { randomRun } from './random-run.test-support.ts';
 
 test('EL7 any subset of events keeps its clocks and its causal order, also after JSON and with repeats', async () => {
   await fc.assert(

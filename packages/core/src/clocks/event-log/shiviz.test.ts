@@ -1,11 +1,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { randomRun } from '../../../test/clocks/event-log/random-run.ts';
 import { utf8 } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import { VectorClock } from '../vector-clock.ts';
 import type { LoggedEvent } from './event.ts';
 import type { EventLog } from './event-log.ts';
-import { randomRun } from './random-run.test-support.ts';
 import { DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER, type ShiVizPatterns } from './shiviz-pattern.ts';
 import { readShiViz } from './shiviz-reader.ts';
 import { formatShiViz, writeShiViz } from './shiviz-writer.ts';

@@ -1,9 +1,9 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { randomRun } from '../../../test/clocks/event-log/random-run.ts';
 import type { LoggedEvent } from './event.ts';
 import { buildEventLog, type EventLog } from './event-log.ts';
 import { EventRecorder } from './event-recorder.ts';
-import { randomRun } from './random-run.test-support.ts';
 import { layOut, spaceTimeSvg, spaceTimeText } from './space-time.ts';
 
 function createExampleLog(text = 'asks'): EventLog {

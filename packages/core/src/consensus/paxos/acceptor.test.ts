@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { encodeConfiguration, initialConfiguration } from '../configuration.ts';
+import { acceptedEntry, appliedCommands, PaxosHarness } from '../../../test/consensus/paxos/paxos-harness.ts';
 import {
   directoryIdOf,
   ELECTION_US,
@@ -7,9 +7,9 @@ import {
   entry,
   filterPersistEffects,
   filterSendEffects,
-} from '../replica-harness.test-support.ts';
+} from '../../../test/consensus/replica-harness.ts';
+import { encodeConfiguration, initialConfiguration } from '../configuration.ts';
 import { PAXOS_RULES } from './index.ts';
-import { acceptedEntry, appliedCommands, PaxosHarness } from './paxos-harness.test-support.ts';
 
 describe('a Paxos promise', () => {
   it('is sent only once it is durable, and holds after a restart (M3, PI2)', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, entry, filterSendEffects } from '../replica-harness.test-support.ts';
-import { PaxosHarness } from './paxos-harness.test-support.ts';
+import { PaxosHarness } from '../../../test/consensus/paxos/paxos-harness.ts';
+import { ELECTION_US, entry, filterSendEffects } from '../../../test/consensus/replica-harness.ts';
 
 describe('duelling candidates', () => {
   it('the candidate with the lower ballot backs off for an election timeout (M7, PI12)', () => {

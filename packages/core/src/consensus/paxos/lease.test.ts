@@ -1,6 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, effectsOfType, entry, filterSendEffects, HEARTBEAT_US } from '../replica-harness.test-support.ts';
-import { PaxosHarness } from './paxos-harness.test-support.ts';
+import { PaxosHarness } from '../../../test/consensus/paxos/paxos-harness.ts';
+import {
+  ELECTION_US,
+  effectsOfType,
+  entry,
+  filterSendEffects,
+  HEARTBEAT_US,
+} from '../../../test/consensus/replica-harness.ts';
 
 /** Returns the leader of a three-member cluster, after member 2 has acknowledged the latest heartbeat round. */
 function leaderWithLease(): PaxosHarness {

@@ -1,4 +1,13 @@
 import { describe, expect, it } from 'vitest';
+import { PaxosHarness, type PaxosHarnessOptions } from '../../../test/consensus/paxos/paxos-harness.ts';
+import {
+  directoryIdOf,
+  ELECTION_US,
+  effectsOfType,
+  entry,
+  filterSendEffects,
+  HEARTBEAT_US,
+} from '../../../test/consensus/replica-harness.ts';
 import {
   applyChanges,
   encodeConfiguration,
@@ -7,16 +16,7 @@ import {
   RESERVED_FOR_VOTER,
 } from '../configuration.ts';
 import type { AcceptedProposal, Configuration, MembershipChange } from '../replica.ts';
-import {
-  directoryIdOf,
-  ELECTION_US,
-  effectsOfType,
-  entry,
-  filterSendEffects,
-  HEARTBEAT_US,
-} from '../replica-harness.test-support.ts';
 import { FIRST_FIXED_OWNER_BALLOT } from './ballots.ts';
-import { PaxosHarness, type PaxosHarnessOptions } from './paxos-harness.test-support.ts';
 
 const EMPTY_BYTES = new Uint8Array(0);
 const ADD_4: MembershipChange = { type: 'addLearner', id: 4, directory: directoryIdOf(4), context: EMPTY_BYTES };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { effectsOfType, entry } from '../replica-harness.test-support.ts';
-import { acceptedEntry, PaxosHarness } from './paxos-harness.test-support.ts';
+import { acceptedEntry, PaxosHarness } from '../../../test/consensus/paxos/paxos-harness.ts';
+import { effectsOfType, entry } from '../../../test/consensus/replica-harness.ts';
 
 /**
  * Index 1 was first proposed in ballot 5. Index 2 is a late entry: it follows index 1, but was first proposed in the

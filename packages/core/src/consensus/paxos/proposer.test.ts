@@ -1,19 +1,19 @@
 /** IDs in titles refer to invariants in SPEC.md (PI…) and to rules in zoo/README.md. */
 import { describe, expect, it } from 'vitest';
 import {
+  acceptedEntry,
+  appliedCommands,
+  PaxosHarness,
+  type PaxosHarnessOptions,
+} from '../../../test/consensus/paxos/paxos-harness.ts';
+import {
   ELECTION_US,
   effectsOfType,
   entry,
   filterPersistEffects,
   filterSendEffects,
   HEARTBEAT_US,
-} from '../replica-harness.test-support.ts';
-import {
-  acceptedEntry,
-  appliedCommands,
-  PaxosHarness,
-  type PaxosHarnessOptions,
-} from './paxos-harness.test-support.ts';
+} from '../../../test/consensus/replica-harness.ts';
 
 const decodeText = (command: Uint8Array): string => new TextDecoder().decode(command);
 

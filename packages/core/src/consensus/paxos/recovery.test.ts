@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import { acceptedEntry, PaxosHarness } from '../../../test/consensus/paxos/paxos-harness.ts';
+import { directoryIdOf, ELECTION_US, effectsOfType, entry } from '../../../test/consensus/replica-harness.ts';
 import { encodeConfiguration, initialConfiguration } from '../configuration.ts';
-import { directoryIdOf, ELECTION_US, effectsOfType, entry } from '../replica-harness.test-support.ts';
-import { acceptedEntry, PaxosHarness } from './paxos-harness.test-support.ts';
 
 /** Returns a configuration that binds `member` to another data directory than the one it runs on. */
 function rebind(member: number): Uint8Array {

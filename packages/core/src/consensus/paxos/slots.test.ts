@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { acceptedEntry } from './paxos-harness.test-support.ts';
+import { acceptedEntry } from '../../../test/consensus/paxos/paxos-harness.ts';
 import { Slots } from './slots.ts';
 
 const GAP = 100_000;

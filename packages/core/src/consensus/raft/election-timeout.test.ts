@@ -1,7 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { directoryIdOf, ELECTION_US, filterSendEffects, HEARTBEAT_US } from '../replica-harness.test-support.ts';
+import { RaftHarness } from '../../../test/consensus/raft/raft-harness.ts';
+import {
+  directoryIdOf,
+  ELECTION_US,
+  filterSendEffects,
+  HEARTBEAT_US,
+} from '../../../test/consensus/replica-harness.ts';
 import { Raft, type RaftTiming } from './index.ts';
-import { RaftHarness } from './raft-harness.test-support.ts';
 
 /**
  * Returns whether an isolated follower starts campaigning exactly at `atUs`. The random source is fixed at `fraction`

@@ -4,15 +4,15 @@
  * sequence number. An effect's `after` is the write that must be durable before that effect takes place.
  */
 import { describe, expect, it } from 'vitest';
+import { RaftHarness, type RaftHarnessOptions } from '../../../test/consensus/raft/raft-harness.ts';
 import {
   ELECTION_US,
   effectsOfType,
   filterPersistEffects,
   filterSendEffects,
-} from '../replica-harness.test-support.ts';
+} from '../../../test/consensus/replica-harness.ts';
 import type { RaftRules } from './index.ts';
 import type { MessageOf } from './message.ts';
-import { RaftHarness, type RaftHarnessOptions } from './raft-harness.test-support.ts';
 
 function voteRequest(fields: Partial<MessageOf<'requestVote'>> = {}): MessageOf<'requestVote'> {
   return { type: 'requestVote', term: 5, preVote: false, transfer: false, lastLogIndex: 9, lastLogTerm: 4, ...fields };

@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { ELECTION_US, effectsOfType, filterSendEffects, HEARTBEAT_US } from '../replica-harness.test-support.ts';
-import { RaftHarness } from './raft-harness.test-support.ts';
+import { RaftHarness } from '../../../test/consensus/raft/raft-harness.ts';
+import {
+  ELECTION_US,
+  effectsOfType,
+  filterSendEffects,
+  HEARTBEAT_US,
+} from '../../../test/consensus/replica-harness.ts';
 
 /** Returns the leader of a three-member cluster, after member 2 has acknowledged its latest heartbeat round. */
 function leaderWithLease(): RaftHarness {

@@ -2,6 +2,13 @@
  * Tests Raft's membership changes. In titles, RI24 and the like cite SPEC.md, and R13 and the like cite zoo/README.md.
  */
 import { describe, expect, it } from 'vitest';
+import { RaftHarness } from '../../../test/consensus/raft/raft-harness.ts';
+import {
+  directoryIdOf,
+  effectsOfType,
+  filterPersistEffects,
+  filterSendEffects,
+} from '../../../test/consensus/replica-harness.ts';
 import {
   applyChanges,
   encodeConfiguration,
@@ -10,14 +17,7 @@ import {
   RESERVED_FOR_VOTER,
 } from '../configuration.ts';
 import type { Configuration, Effect, MembershipChange } from '../replica.ts';
-import {
-  directoryIdOf,
-  effectsOfType,
-  filterPersistEffects,
-  filterSendEffects,
-} from '../replica-harness.test-support.ts';
 import { Raft, type RaftMessage } from './index.ts';
-import { RaftHarness } from './raft-harness.test-support.ts';
 
 const EMPTY_BYTES = new Uint8Array(0);
 const addLearner = (id: number): MembershipChange => ({

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { LOG_END_BATCH } from '../reads.ts';
+import { RaftHarness } from '../../../test/consensus/raft/raft-harness.ts';
 import {
   ELECTION_US,
   effectsOfType,
   entry,
   filterSendEffects,
   PROPOSAL_TIMEOUT_US,
-} from '../replica-harness.test-support.ts';
+} from '../../../test/consensus/replica-harness.ts';
+import { LOG_END_BATCH } from '../reads.ts';
 import { RAFT_RULES, type RaftRules } from './index.ts';
-import { RaftHarness } from './raft-harness.test-support.ts';
 
 describe('a linearizable read', () => {
   it('is answered only after the leader has committed an entry of its own term (R8, RI11)', () => {

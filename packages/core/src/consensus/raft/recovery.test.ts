@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
+import { RaftHarness } from '../../../test/consensus/raft/raft-harness.ts';
+import { effectsOfType, entry } from '../../../test/consensus/replica-harness.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { encodeConfiguration, initialConfiguration } from '../configuration.ts';
-import { effectsOfType, entry } from '../replica-harness.test-support.ts';
-import { RaftHarness } from './raft-harness.test-support.ts';
 
 const CONFIGURATION = encodeConfiguration(initialConfiguration([1, 2, 3]));
 const ENTRIES = [{ ...entry(1, 1), command: CONFIGURATION }, entry(2, 1)];

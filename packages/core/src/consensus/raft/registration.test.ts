@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SimulatedCluster } from '../../verification/index.ts';
-import { FAST_TIMING } from '../../verification/protocols/store/types.ts';
+import { RaftHarness } from '../../../test/consensus/raft/raft-harness.ts';
 import {
   directoryIdOf,
   ELECTION_US,
@@ -8,8 +7,9 @@ import {
   filterPersistEffects,
   filterSendEffects,
   HEARTBEAT_US,
-} from '../replica-harness.test-support.ts';
-import { RaftHarness } from './raft-harness.test-support.ts';
+} from '../../../test/consensus/replica-harness.ts';
+import { SimulatedCluster } from '../../verification/index.ts';
+import { FAST_TIMING } from '../../verification/protocols/store/types.ts';
 
 /** A binding maps a member ID to the ID of that member's data directory. Peers record it during registration. */
 const NO_BINDINGS = new Map<number, number>();

@@ -4,18 +4,18 @@
  * sequence number. An effect's `after` is the write that must be durable before that effect takes place.
  */
 import { describe, expect, it } from 'vitest';
-import { ReplicaContext } from '../replica-context.ts';
+import { type RaftEffect, RaftHarness } from '../../../test/consensus/raft/raft-harness.ts';
 import {
   effectsOfType,
   entry,
   filterPersistEffects,
   filterSendEffects,
   HEARTBEAT_US,
-} from '../replica-harness.test-support.ts';
+} from '../../../test/consensus/replica-harness.ts';
+import { ReplicaContext } from '../replica-context.ts';
 import { DEFAULT_TIMING } from '../timing.ts';
 import { RAFT_RULES, type RaftRules } from './index.ts';
 import type { MessageOf } from './message.ts';
-import { type RaftEffect, RaftHarness } from './raft-harness.test-support.ts';
 import { RaftLog } from './raft-log.ts';
 
 describe('commitment', () => {

@@ -3,8 +3,7 @@
  * term of each entry.
  */
 import { describe, expect, it } from 'vitest';
-import { equalBytes, utf8 } from '../../base/bytes.ts';
-import { randomAt, scaleRandom } from '../../base/random.ts';
+import { type RaftEffect, RaftHarness } from '../../../test/consensus/raft/raft-harness.ts';
 import {
   directoryIdOf,
   ELECTION_US,
@@ -12,9 +11,10 @@ import {
   entry,
   filterSendEffects,
   HEARTBEAT_US,
-} from '../replica-harness.test-support.ts';
+} from '../../../test/consensus/replica-harness.ts';
+import { equalBytes, utf8 } from '../../base/bytes.ts';
+import { randomAt, scaleRandom } from '../../base/random.ts';
 import type { SnapshotTransferOptions } from '../snapshot-transfer.ts';
-import { type RaftEffect, RaftHarness } from './raft-harness.test-support.ts';
 
 const containsNoProposal = () => false;
 

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { apply, CorruptibleEngine, checkpoint, open } from '../../../test/kv/integrity/corruptible-engine.ts';
 import { utf8 } from '../../base/bytes.ts';
 import { encodeVersionUpgrade } from '../../consensus/rules-version.ts';
 import type { OpenStore } from '../open-store.ts';
@@ -7,7 +8,6 @@ import type { KvRequest } from '../request.ts';
 import { KvStateMachine } from '../state-machine.ts';
 import { VersionsHash } from '../versions-hash.ts';
 import { BucketCache } from './bucket-cache.ts';
-import { apply, CorruptibleEngine, checkpoint, open } from './corruptible-engine.test-support.ts';
 
 const KEY_COUNT = 60;
 const corruptError = expect.objectContaining({ code: 'CorruptStore' });

@@ -4,17 +4,17 @@
  */
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { apply, CorruptibleEngine, checkpoint, open } from '../../../test/kv/integrity/corruptible-engine.ts';
+import { MemoryStorage } from '../../../test/kv/memory-storage.ts';
 import { ByteReader, encodeToBytes, utf8 } from '../../base/bytes.ts';
 import { encodeVersionUpgrade } from '../../consensus/rules-version.ts';
 import { DurableKvStateMachine } from '../durable-state-machine.ts';
 import { encodeLeaseId } from '../lease/lease.ts';
 import { MemoryEngine } from '../memory-engine.ts';
-import { MemoryStorage } from '../memory-storage.test-support.ts';
 import { OpenStore } from '../open-store.ts';
 import type { KvRequest } from '../request.ts';
 import { KvStateMachine } from '../state-machine.ts';
 import { ChecksumTable } from './checksum-table.ts';
-import { apply, CorruptibleEngine, checkpoint, open } from './corruptible-engine.test-support.ts';
 
 const corruptError = expect.objectContaining({ code: 'CorruptStore' });
 const makeKey = (n: number): Uint8Array => utf8(`dir/${String(n).padStart(3, '0')}`);

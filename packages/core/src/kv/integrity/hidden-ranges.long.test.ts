@@ -3,19 +3,25 @@
  * corruption hides entries, duplicates them, or reverts them to older versions.
  */
 import { describe, expect, it } from 'vitest';
+import {
+  apply,
+  CorruptibleEngine,
+  checkpoint,
+  open,
+  type StoredEntry,
+} from '../../../test/kv/integrity/corruptible-engine.ts';
+import { MemoryStorage } from '../../../test/kv/memory-storage.ts';
 import { ByteReader, compareBytes, EMPTY_BYTES, encodeToBytes, utf8 } from '../../base/bytes.ts';
 import { crc32c } from '../../base/crc32c.ts';
 import { randomAt, scaleRandom } from '../../base/random.ts';
 import { encodeVersionUpgrade } from '../../consensus/rules-version.ts';
 import { successor } from '../bounds.ts';
-import { MemoryStorage } from '../memory-storage.test-support.ts';
 import { OpenStore } from '../open-store.ts';
 import type { KvRequest, RangeRequest, RequestOp } from '../request.ts';
 import { KvStateMachine } from '../state-machine.ts';
 import type { VersionsView } from '../versioned-store.ts';
 import { VersionsHash } from '../versions-hash.ts';
 import { Watches } from '../watch/watches.ts';
-import { apply, CorruptibleEngine, checkpoint, open, type StoredEntry } from './corruptible-engine.test-support.ts';
 import { isCorruptStore } from './damage.ts';
 
 const KEYS = 300;

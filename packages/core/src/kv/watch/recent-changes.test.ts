@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { createSeededRandom } from '../../../test/verification/simulation/world/disk.ts';
 import { utf8 } from '../../base/bytes.ts';
-import { createSeededRandom } from '../../verification/simulation/world/disk.test-support.ts';
 import { isWithin, successor } from '../bounds.ts';
 import type { Version } from '../version.ts';
 import { RecentChanges } from './recent-changes.ts';

@@ -1,13 +1,13 @@
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { MemoryStorage } from '../../../test/kv/memory-storage.ts';
+import { createMachineAt, NEAR_GENERATION_END } from '../../../test/kv/revision.ts';
 import { ByteReader, ByteWriter, compareBytes, text, utf8 } from '../../base/bytes.ts';
 import type { Entry } from '../../consensus/replica.ts';
 import { upperBound } from '../bounds.ts';
 import { encodeKvRequest } from '../codec.ts';
 import { DurableKvStateMachine } from '../durable-state-machine.ts';
-import { MemoryStorage } from '../memory-storage.test-support.ts';
 import type { KvRequest } from '../request.ts';
-import { createMachineAt, NEAR_GENERATION_END } from '../revision.test-support.ts';
 import { KvStateMachine } from '../state-machine.ts';
 import type { WatchEvent } from './event.ts';
 import type { WatchOptions } from './watch.ts';

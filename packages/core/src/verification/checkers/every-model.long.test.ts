@@ -10,8 +10,8 @@ import {
   REFERENCE_MODELS,
   type ReferenceModel,
   toSpans,
-} from './brute-force.test-support.ts';
-import { createRandomInt, generateHistory, type RandomInt } from './clients.test-support.ts';
+} from '../../../test/verification/checkers/brute-force.ts';
+import { createRandomInt, generateHistory, type RandomInt } from '../../../test/verification/checkers/clients.ts';
 import {
   checkLinearizable,
   formatHistory,

@@ -1,6 +1,6 @@
 import { generateStringHistory } from '@polder/test-support/string-history';
 import { expect, test } from 'vitest';
-import { createRandomInt } from './clients.test-support.ts';
+import { createRandomInt } from '../../../test/verification/checkers/clients.ts';
 import { type Call, checkLinearizable, type HistoryEvent, IMPOSSIBLE, type Model } from './index.ts';
 
 /** A plain custom model, without optimization hints. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { createTestRun } from '../../engine/session.test-support.ts';
+import { createTestRun } from '../../../test/engine/session.ts';
 import { computeLayout } from '../../ring/layout.ts';
 import { toPlainText as text } from '../../ring/names.tsx';
 import { getPartitionBoundary, linksIsolating } from '../../ring/partition.ts';

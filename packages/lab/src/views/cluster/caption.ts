@@ -4,7 +4,7 @@
  * election timeout expires.
  *
  * A sentence states a fact of the present moment or a rule of the protocol, never a prediction. Each one needs a check
- * in `views/claims`.
+ * in `test/views/claims`.
  */
 
 import { type SentenceParts, toPlainText } from '../../ring/names.tsx';

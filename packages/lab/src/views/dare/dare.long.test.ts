@@ -5,7 +5,7 @@
 import { randomAt, scaleRandom } from '@polder/core/internal';
 import { sampleCases, seedCount } from '@polder/test-support/seeds';
 import { describe, expect, test } from 'vitest';
-import { createTestRun } from '../../engine/session.test-support.ts';
+import { createTestRun } from '../../../test/engine/session.ts';
 import { toPlainText } from '../../ring/names.tsx';
 import { linksIsolating } from '../../ring/partition.ts';
 import { parseAddress } from '../../run/address.ts';

@@ -1,8 +1,9 @@
 /** Runs each lesson, and checks its text against what the run does. */
 import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { createTestRun } from '../../../test/engine/session.ts';
+import { expectTrueFigures } from '../../../test/views/lessons/figures.ts';
 import { findFirstDifference } from '../../comparison/difference.ts';
-import { createTestRun } from '../../engine/session.test-support.ts';
 import type { Size } from '../../page/size.ts';
 import { computeLayout } from '../../ring/layout.ts';
 import type { SentenceParts } from '../../ring/names.tsx';
@@ -15,7 +16,6 @@ import { LESSONS } from './catalog.ts';
 import { decorateRunPair, planOtherRun } from './comparison.ts';
 import { computeSchedule } from './compute-schedule.ts';
 import { member, readResultAt } from './cues.ts';
-import { expectTrueFigures } from './figures.test-support.ts';
 import type { Lesson } from './lesson.ts';
 import { decorateScene, findRun } from './position.ts';
 

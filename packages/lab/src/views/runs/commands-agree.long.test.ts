@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { seedCount } from '@polder/test-support/seeds';
 import { expect, test } from 'vitest';
-import { type GeneratedFile, generateHistory, generateLog } from './generated-files.test-support.ts';
+import { type GeneratedFile, generateHistory, generateLog } from '../../../test/views/runs/generated-files.ts';
 import { open } from './open.ts';
 import type { Finding, OpenedFile } from './opened-file.ts';
 import { readChosenFile } from './read-file.ts';

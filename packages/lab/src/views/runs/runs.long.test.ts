@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { formatHistory, type HistoryEvent } from '@polder/core/checkers';
 import { type Chart, ChartBuilder } from '@polder/core/clocks/internal';
 import { describe, expect, test, vi } from 'vitest';
-import { createTestRun } from '../../engine/session.test-support.ts';
+import { createTestRun } from '../../../test/engine/session.ts';
 import { type ReportContent, renderReport } from '../../report/content.ts';
 import { DEFAULT_SETUP } from '../../run/setup.ts';
 import { assignClientLanes } from './file-charts.ts';

@@ -1,12 +1,12 @@
 /** Finds a failing run for each injected bug, as the Zoo view does, and checks the view's captions and pictures. */
 import { isFullRun } from '@polder/test-support/seeds';
 import { describe, expect, test } from 'vitest';
+import { findFalseDifference, listFalseSentences } from '../../../test/views/zoo/claims.ts';
+import { findFailingRun } from '../../../test/views/zoo/failing.ts';
 import { toPlainText } from '../../ring/names.tsx';
 import type { Recording } from '../../run/recording.ts';
 import { sceneAt } from '../../run/scene.ts';
 import { ZOO_BUGS } from './bugs.ts';
-import { findFalseDifference, listFalseSentences } from './claims.test-support.ts';
-import { findFailingRun } from './failing.test-support.ts';
 import { decorateRunPair } from './scenes.ts';
 
 type FailingRun = Awaited<ReturnType<typeof findFailingRun>>;

@@ -1,9 +1,9 @@
 import { BUGS } from '@polder/core/protocols/internal';
 import { describe, expect, test } from 'vitest';
+import { findFailingRun, getBug } from '../../../test/views/zoo/failing.ts';
 import { toPlainText } from '../../ring/names.tsx';
 import { type Scene, sceneAt } from '../../run/scene.ts';
 import { ZOO_BUGS } from './bugs.ts';
-import { findFailingRun, getBug } from './failing.test-support.ts';
 import { type FailingRun, formatFailingRun, formatHeadline, parseFailingRun, quizOptions } from './hunt.ts';
 import { buildThumbnail, layOutSeedStrip } from './pictures.ts';
 import { findFirstFailure, Search, type SearchRequest, type SearchResponse, type SearchWorker } from './search.ts';

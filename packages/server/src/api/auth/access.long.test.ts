@@ -7,8 +7,8 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { Etcd3 } from 'etcd3';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { Client, enableAuth, grantReadWrite } from '../../../test/client.ts';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, enableAuth, grantReadWrite } from '../../testing/client.ts';
 
 const DENIED = { code: 7, message: 'etcdserver: permission denied' };
 const USER_EMPTY = { code: 3, message: 'etcdserver: user name is empty' };

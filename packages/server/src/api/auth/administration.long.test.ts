@@ -5,9 +5,9 @@ import { GrpcCode } from '@polder/client/internal/grpc/status';
 import { utf8 } from '@polder/core/internal';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Client } from '../../../test/client.ts';
 import { type Member, startMember } from '../../embed/member/member.ts';
 import { resetPassword } from '../../embed/member/reset-password.ts';
-import { Client } from '../../testing/client.ts';
 
 let member: Member;
 let client: Client;

@@ -13,8 +13,8 @@ import { utf8 } from '@polder/core/internal';
 import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { Client, enableAuth } from '../../../test/client.ts';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, enableAuth } from '../../testing/client.ts';
 
 const SINGLE_MEMBER = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] };
 const KEY_A_BASE64 = 'YQ==';

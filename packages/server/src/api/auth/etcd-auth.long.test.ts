@@ -1,7 +1,7 @@
 import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { expect, test } from 'vitest';
+import { recordAuthTranscript } from '../../../test/auth-transcript.ts';
 import { startMember } from '../../embed/member/member.ts';
-import { recordAuthTranscript } from '../../testing/auth-transcript.ts';
 
 /**
  * The responses of etcd 3.4.23. Each line has the caller (`nobody` if unauthenticated), the method and the result.

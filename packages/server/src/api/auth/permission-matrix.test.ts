@@ -12,8 +12,8 @@ import { GrpcClient } from '@polder/client/internal/grpc/client';
 import { utf8 } from '@polder/core/internal';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { Client, enableAuth } from '../../../test/client.ts';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, enableAuth } from '../../testing/client.ts';
 
 const PROTO_DIRECTORY = join(import.meta.dirname, '../../../proto');
 const EMPTY = new Uint8Array(0);

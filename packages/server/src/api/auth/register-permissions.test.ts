@@ -4,8 +4,8 @@ import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core/internal';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Client, enableAuth } from '../../../test/client.ts';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, enableAuth } from '../../testing/client.ts';
 
 const TIMEOUT_MS = 60_000;
 

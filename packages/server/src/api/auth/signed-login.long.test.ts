@@ -6,8 +6,8 @@ import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, expect, test } from 'vitest';
+import { Client, enableAuth } from '../../../test/client.ts';
 import { type Member, startMember } from '../../embed/member/member.ts';
-import { Client, enableAuth } from '../../testing/client.ts';
 import { parseTokenSetting } from './json-web-tokens.ts';
 
 const directory = temporaryDirectory();

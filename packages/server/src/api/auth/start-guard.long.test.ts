@@ -6,9 +6,9 @@ import { text, utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { Client, enableAuth } from '../../../test/client.ts';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
 import { type Member, type MemberOptions, startMember } from '../../embed/member/member.ts';
-import { Client, enableAuth } from '../../testing/client.ts';
 import { type GuardedHost, StartGuard } from './start-guard.ts';
 
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 20_000 };

@@ -1,9 +1,9 @@
 import * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { Client, enableAuth } from '../../../test/client.ts';
 import { type Member, startMember } from '../../embed/member/member.ts';
 import { LocalNetwork } from '../../host/local-network.ts';
-import { Client, enableAuth } from '../../testing/client.ts';
 
 const INVALID_TOKEN = { code: 16, message: 'etcdserver: invalid auth token' };
 

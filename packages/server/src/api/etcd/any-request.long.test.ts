@@ -18,10 +18,10 @@ import { DurableKvStateMachine, encodeKvRequest, type KvRequest, type KvResult }
 import { temporaryDirectory } from '@polder/test-support/directories';
 import * as fc from 'fast-check';
 import { beforeEach, expect, it } from 'vitest';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import type { ProposeOptions } from '../../host/calls.ts';
 import { LmdbStorage } from '../../storage/lmdb-storage.ts';
 import type { LeaseOperations, StoreResponse } from '../../store/store.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { etcdMethods } from './service.ts';
 

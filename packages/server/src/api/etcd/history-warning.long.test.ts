@@ -1,7 +1,7 @@
 import { utf8 } from '@polder/core/internal';
 import { expect, test } from 'vitest';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import { startMember } from '../../embed/member/member.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
 import { HistoryWarning } from './history-warning.ts';
 
 const QUOTA_BYTES = 1_000_000;

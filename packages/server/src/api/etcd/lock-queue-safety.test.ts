@@ -1,8 +1,8 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { utf8 } from '@polder/core/internal';
 import { beforeEach, expect, it } from 'vitest';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import type { LeaseOperations } from '../../store/store.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
 import { LockQueue, type Waiter } from './lock-queue.ts';
 
 const [LEASE_A, LEASE_B, LEASE_C] = [1n, 2n, 3n];

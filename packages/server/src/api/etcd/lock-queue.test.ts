@@ -1,9 +1,9 @@
 import { utf8 } from '@polder/core/internal';
 import type { KvRequest } from '@polder/core/kv/internal';
 import { expect, it } from 'vitest';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import type { ProposeOptions } from '../../host/calls.ts';
 import type { LeaseOperations, StoreResponse } from '../../store/store.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
 import { LockQueue } from './lock-queue.ts';
 
 const LEASE = 7n;

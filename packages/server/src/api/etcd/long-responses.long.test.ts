@@ -6,7 +6,7 @@ import { frameMessage } from '@polder/client/internal/grpc/frame';
 import { text, utf8 } from '@polder/core/internal';
 import type { RangeRequest, RequestOp } from '@polder/core/kv/internal';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
 import { type ClientListener, startClientListener } from '../http/listener.ts';
 import { LongRangeResponse } from './long-range.ts';

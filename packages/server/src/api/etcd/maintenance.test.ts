@@ -8,8 +8,8 @@ import {
 import { utf8 } from '@polder/core/internal';
 import type { KvRequest } from '@polder/core/kv/internal';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
 import type { DuplexClient, DuplexHandler } from '../grpc/server.ts';
 import { maintenanceMethods } from './maintenance.ts';
 

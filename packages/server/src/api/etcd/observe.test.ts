@@ -1,8 +1,8 @@
 import { LeaderRequest, LeaderResponse } from '@polder/client/internal/generated/v3electionpb/v3election';
 import { assert, text, utf8 } from '@polder/core/internal';
 import { expect, test } from 'vitest';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import type { LeaseOperations } from '../../store/store.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
 import { lockMethods } from './locks.ts';
 
 test('a slow election observer gets the newest value when its stream drains, even after a compaction', async () => {

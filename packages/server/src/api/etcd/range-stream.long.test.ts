@@ -4,7 +4,7 @@ import { GrpcCode } from '@polder/client/internal/grpc/status';
 import { assert, utf8 } from '@polder/core/internal';
 import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import { type ClientListener, startClientListener } from '../http/listener.ts';
 import { rangeStreamMethod } from './range-stream.ts';
 

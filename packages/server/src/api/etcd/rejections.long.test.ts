@@ -3,9 +3,9 @@ import { GrpcClient } from '@polder/client/internal/grpc/client';
 import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { freePort } from '@polder/test-support/ports';
 import { expect, test } from 'vitest';
+import { Client, enableAuth } from '../../../test/client.ts';
+import { recordOperationsTranscript } from '../../../test/operations-transcript.ts';
 import { startMember } from '../../embed/member/member.ts';
-import { Client, enableAuth } from '../../testing/client.ts';
-import { recordOperationsTranscript } from '../../testing/operations-transcript.ts';
 
 /** The responses of etcd 3.4.23. */
 const ETCD_RESPONSES = `

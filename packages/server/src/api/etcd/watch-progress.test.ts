@@ -2,7 +2,7 @@ import { setImmediate as nextTick } from 'node:timers/promises';
 import { WatchCreateRequest, WatchRequest, WatchResponse } from '@polder/client/internal/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core/internal';
 import { expect, test } from 'vitest';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import { WatchStream } from './watch-stream.ts';
 
 /** Writes `key` at the revisions 2 to 4 and another key at 5 and 6, and then watches the first. */

@@ -1,7 +1,7 @@
 import { WatchRequest, WatchResponse } from '@polder/client/internal/generated/etcdserverpb/rpc';
 import { utf8 } from '@polder/core/internal';
 import { beforeEach, expect, test, vi } from 'vitest';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import type { DuplexHandler } from '../grpc/server.ts';
 import { WatchService } from './watch-service.ts';
 

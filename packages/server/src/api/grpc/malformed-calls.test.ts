@@ -7,7 +7,7 @@ import { frameMessage } from '@polder/client/internal/grpc/frame';
 import { GrpcCode } from '@polder/client/internal/grpc/status';
 import { utf8 } from '@polder/core/internal';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import { type ClientListener, startClientListener } from '../http/listener.ts';
 
 const EMPTY = new Uint8Array(0);

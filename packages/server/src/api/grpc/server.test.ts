@@ -3,10 +3,10 @@ import { type AddressInfo, createServer } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { frameMessage } from '@polder/client/internal/grpc/frame';
 import { expect, test } from 'vitest';
+import { data, EMPTY, headers, PREFACE, RawClient, settings } from '../../../test/api/grpc/http2/raw-client.ts';
 import { ServerConnection } from './http2/connection.ts';
 import { Flag, FrameType } from './http2/frames.ts';
 import { encodeHeaders } from './http2/hpack.ts';
-import { data, EMPTY, headers, PREFACE, RawClient, settings } from './http2/raw-client.test-support.ts';
 import { TIME_SLICE_MS } from './http2/time-slice.ts';
 import { type GrpcMeter, type GrpcMethods, serveGrpcCall } from './server.ts';
 

@@ -11,7 +11,7 @@ import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { Etcd3 } from 'etcd3';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { CLUSTER_ID, MEMBER_ID, MemoryStore } from '../../testing/memory-store.ts';
+import { CLUSTER_ID, MEMBER_ID, MemoryStore } from '../../../test/memory-store.ts';
 import { Certificates } from '../../transport/tls/certificates.ts';
 import { type ClientListener, startClientListener } from './listener.ts';
 
@@ -263,7 +263,7 @@ if (!hasGrpcJava)
 test.skipIf(!hasGrpcJava)(
   'grpc-java makes a thousand gzipped calls on one connection while its watch stays open',
   async () => {
-    const source = fileURLToPath(new URL('../../testing/grpc-java.fixture.java', import.meta.url));
+    const source = fileURLToPath(new URL('../../../test/grpc-java-client.java', import.meta.url));
     const classPath = jars.map((name) => join(JAR_DIRECTORY, name)).join(delimiter);
     const java = spawn('java', ['-cp', classPath, source, String(listener.port)], {
       stdio: ['pipe', 'pipe', 'inherit'],

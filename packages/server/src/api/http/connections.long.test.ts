@@ -6,7 +6,7 @@ import { GrpcClient } from '@polder/client/internal/grpc/client';
 import { frameMessage } from '@polder/client/internal/grpc/frame';
 import { utf8 } from '@polder/core/internal';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import { type ClientListener, startClientListener } from './listener.ts';
 
 const CALL_OPTIONS = { timeoutMs: 30_000 };

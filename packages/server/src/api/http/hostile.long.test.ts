@@ -17,7 +17,7 @@ import { GrpcClient } from '@polder/client/internal/grpc/client';
 import { FrameReader, frameMessage, MAX_MESSAGE_BYTES } from '@polder/client/internal/grpc/frame';
 import { GrpcCode, GrpcError } from '@polder/client/internal/grpc/status';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import { type ClientListener, startClientListener } from './listener.ts';
 
 const PUT = '/etcdserverpb.KV/Put';

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { utf8 } from '@polder/core/internal';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import { RELEASE } from '../../base/release.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
 import type { LinkRule } from '../../transport/link-faults.ts';
 import { type ClientListener, startClientListener } from './listener.ts';
 

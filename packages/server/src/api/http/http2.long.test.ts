@@ -7,7 +7,7 @@ import { utf8 } from '@polder/core/internal';
 import { TestAuthority } from '@polder/test-support/certificates';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import { Certificates } from '../../transport/tls/certificates.ts';
 import { type ClientListener, type ClientListenerOptions, startClientListener } from './listener.ts';
 

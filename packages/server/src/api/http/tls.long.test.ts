@@ -9,7 +9,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { Etcd3 } from 'etcd3';
 import { afterEach, beforeAll, expect, test } from 'vitest';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import { Certificates, type TlsFiles } from '../../transport/tls/certificates.ts';
 import { type ClientListener, startClientListener } from './listener.ts';
 

@@ -4,10 +4,10 @@ import { frameMessage } from '@polder/client/internal/grpc/frame';
 import { utf8 } from '@polder/core/internal';
 import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { ETCD_WATCH_TRANSCRIPTS } from '../../testing/etcd-watch-transcripts.ts';
-import { MemoryStore } from '../../testing/memory-store.ts';
-import { createWatchClient, type WatchClient } from '../../testing/watch-client.ts';
-import { recordWatchTranscripts } from '../../testing/watch-transcripts.ts';
+import { ETCD_WATCH_TRANSCRIPTS } from '../../../test/etcd-watch-transcripts.ts';
+import { MemoryStore } from '../../../test/memory-store.ts';
+import { createWatchClient, type WatchClient } from '../../../test/watch-client.ts';
+import { recordWatchTranscripts } from '../../../test/watch-transcripts.ts';
 import { type ClientListener, startClientListener } from './listener.ts';
 
 let store: MemoryStore;

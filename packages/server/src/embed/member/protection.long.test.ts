@@ -92,7 +92,7 @@ test.runIf(spawnSync('unshare', ['--net', 'ip', 'link']).status === 0)(
   async () => {
     const setUp =
       'ip link set lo up && ip address add 10.99.0.1/32 dev lo && ip address add 10.99.0.2/32 dev lo && exec "$@"';
-    const fixture = fileURLToPath(new URL('protection.fixture.ts', import.meta.url));
+    const fixture = fileURLToPath(new URL('../../../test/embed/member/protection.ts', import.meta.url));
     const command = ['--net', 'sh', '-c', setUp, 'sh', process.execPath, fixture, temporaryDirectory()];
     const { stdout } = await promisify(execFile)('unshare', command, { timeout: 120_000 });
     const closed = { remote: 503, login: 503, own: 200, metrics: 200, health: 200, ready: 503 };

@@ -4,10 +4,10 @@ import { text, utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { Client } from '../../../test/client.ts';
+import { MEMBER_NAMES, pbftOptions } from '../../../test/pbft.ts';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
 import { LocalNetwork, type Replicated, startReplicated } from '../../index.ts';
-import { Client } from '../../testing/client.ts';
-import { MEMBER_NAMES, pbftOptions } from '../../testing/pbft.test-support.ts';
 import { type Member, type MemberOptions, startMember } from './member.ts';
 
 const FAST_TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };

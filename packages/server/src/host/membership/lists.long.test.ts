@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { MEMBER_NAMES, pbftOptions, publicKeys } from '../../../test/pbft.ts';
 import { type Member, type MemberOptions, startMember } from '../../index.ts';
-import { MEMBER_NAMES, pbftOptions, publicKeys } from '../../testing/pbft.test-support.ts';
 import { Host } from '../host.ts';
 
 const TIMING = { electionTimeoutUs: 500_000, heartbeatUs: 25_000, proposalTimeoutUs: 5_000_000 };

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { PolderError } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
-import { stubStatfs } from '../../storage/disk/free-space.test-support.ts';
+import { stubStatfs } from '../../../test/storage/disk/free-space.ts';
 import { ReplacementStopError, startWithReplacement } from './self-replacement.ts';
 
 const stepError = new ReplacementStopError(new PolderError('CorruptLog', 'The log is damaged.'), true);

@@ -10,10 +10,10 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { findUnsyncedAfter } from '@polder/test-support/written-files';
 import * as fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
-import { interceptFiles } from '../../storage/fault-sweep/intercept.test-support.ts';
-import { numbersCte } from '../cluster.test-support.ts';
+import { numbersCte } from '../../../test/sqlite/cluster.ts';
+import { apply, createCrashImage, loadMachine, makeBatch, write } from '../../../test/sqlite/machine/machine.ts';
+import { interceptFiles } from '../../../test/storage/fault-sweep/intercept.ts';
 import { restoreSqlite } from '../restore.ts';
-import { apply, createCrashImage, loadMachine, makeBatch, write } from './machine.test-support.ts';
 import { SqliteMachine } from './machine.ts';
 
 const CREATE_TABLE = 'create table if not exists texts (id integer primary key, text text)';

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { readMigrationFiles } from 'drizzle-orm/migrator';
 import { expect, it } from 'vitest';
+import { PlainDatabase } from '../../../test/sqlite/migrations/plain-database.ts';
 import { DRIZZLE_TABLE, loadFolder } from './folder-plan.ts';
 import type { ListOptions } from './migration.ts';
-import { PlainDatabase } from './plain-database.test-support.ts';
 
 const REFUSED = { code: 'MigrationRefused' };
 const toSql = (letter: string): string =>

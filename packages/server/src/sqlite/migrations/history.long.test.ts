@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import type { Kysely } from 'kysely';
 import { expect, it } from 'vitest';
-import { queryColumn, SqliteCluster, startSingleMember } from '../cluster.test-support.ts';
+import { queryColumn, SqliteCluster, startSingleMember } from '../../../test/sqlite/cluster.ts';
 import { drizzle } from '../orm/drizzle.ts';
 import { kysely, migrate as migrateKysely } from '../orm/kysely.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { PlainDatabase } from '../../../test/sqlite/migrations/plain-database.ts';
 import { hashSql } from '../sql/internal-tables.ts';
 import { type ListOptions, type Migration, planMigrations } from './migration.ts';
-import { PlainDatabase } from './plain-database.test-support.ts';
 
 const REFUSED = { code: 'MigrationRefused', outcome: 'notApplied' };
 const log = (name: string): string => `insert into log values ('${name}')`;

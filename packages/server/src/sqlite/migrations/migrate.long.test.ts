@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { numbersCte, queryColumn, SqliteCluster, startSingleMember } from '../cluster.test-support.ts';
+import { numbersCte, queryColumn, SqliteCluster, startSingleMember } from '../../../test/sqlite/cluster.ts';
 import { type Migration, type MigrationProgress, restoreSqlite } from '../index.ts';
 import { Replica } from '../pages/replica.ts';
 

@@ -4,10 +4,10 @@
  */
 import { DatabaseSync } from 'node:sqlite';
 import { expect, it } from 'vitest';
-import { SeededRandom } from '../testing/seeded-random.ts';
+import { PlainDatabase } from '../../../test/sqlite/migrations/plain-database.ts';
+import { SeededRandom } from '../../../test/sqlite/seeded-random.ts';
 import { loadArray, planLists } from './lists.ts';
 import type { Migration } from './migration.ts';
-import { PlainDatabase } from './plain-database.test-support.ts';
 
 const { POLDER_SEED } = process.env;
 const SEEDS = POLDER_SEED === undefined ? Array.from({ length: 60 }, (_, index) => index + 1) : [Number(POLDER_SEED)];

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
-import { queryColumn, startSingleMember } from '../cluster.test-support.ts';
+import { queryColumn, startSingleMember } from '../../../test/sqlite/cluster.ts';
 import { readFolder } from './folder.ts';
 import { planMigrations } from './migration.ts';
 import { assertNoOtherHistory } from './other-tools-history.ts';

@@ -6,7 +6,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { readMigrationFiles } from 'drizzle-orm/migrator';
 import { SQLiteSyncDialect } from 'drizzle-orm/sqlite-core';
 import { describe, expect, it } from 'vitest';
-import { queryColumn, startSingleMember } from '../cluster.test-support.ts';
+import { queryColumn, startSingleMember } from '../../../test/sqlite/cluster.ts';
 import type { ReplicatedSqlite } from '../index.ts';
 import { drizzle, migrate } from '../orm/drizzle.ts';
 

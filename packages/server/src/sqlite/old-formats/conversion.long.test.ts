@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { unpackPart } from '@polder/test-support/release-archives';
 import { expect, it } from 'vitest';
-import { NAMES, queryColumn, SHORT_LOG, SqliteCluster } from '../cluster.test-support.ts';
+import { NAMES, queryColumn, SHORT_LOG, SqliteCluster } from '../../../test/sqlite/cluster.ts';
 import { type ReplicatedSqlite, restoreSqlite } from '../index.ts';
 
 /** The fixture's databases have already run this migration, although with different line endings. */

@@ -10,8 +10,8 @@ import { drizzle as proxy } from 'drizzle-orm/sqlite-proxy';
 import { migrate as migrateProxy } from 'drizzle-orm/sqlite-proxy/migrator';
 import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
+import { captureOutcome, startMembers } from '../../../test/sqlite/orm/members.ts';
 import { drizzle, migrate } from './drizzle.ts';
-import { captureOutcome, startMembers } from './members.test-support.ts';
 
 afterEach(closeMembers);
 

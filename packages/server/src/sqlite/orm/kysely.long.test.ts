@@ -8,8 +8,8 @@ import { CamelCasePlugin, type Generated, Kysely, SqliteDialect, sql } from 'kys
 import { jsonArrayFrom } from 'kysely/helpers/sqlite';
 import { type Migration, type MigrationProvider, Migrator } from 'kysely/migration';
 import { afterEach, describe, expect, it } from 'vitest';
+import { captureOutcome, startMembers } from '../../../test/sqlite/orm/members.ts';
 import { kysely, migrate } from './kysely.ts';
-import { captureOutcome, startMembers } from './members.test-support.ts';
 
 afterEach(closeMembers);
 

@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import { createRequire, syncBuiltinESMExports } from 'node:module';
 import type { DatabaseSync } from 'node:sqlite';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { apply, createCrashImage, loadMachine, makeBatch, write } from '../machine/machine.test-support.ts';
+import { apply, createCrashImage, loadMachine, makeBatch, write } from '../../../test/sqlite/machine/machine.ts';
 import { openDatabase } from '../sql/database.ts';
 import { WalIndex } from './wal-index.ts';
 

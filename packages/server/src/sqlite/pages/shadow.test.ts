@@ -1,10 +1,10 @@
 import { closeSync, openSync, statSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { expect, it } from 'vitest';
+import { numbersCte } from '../../../test/sqlite/cluster.ts';
+import { loadMachine, write } from '../../../test/sqlite/machine/machine.ts';
+import { SeededRandom } from '../../../test/sqlite/seeded-random.ts';
 import { writeAt } from '../../storage/disk/file-io.ts';
-import { numbersCte } from '../cluster.test-support.ts';
-import { loadMachine, write } from '../machine/machine.test-support.ts';
-import { SeededRandom } from '../testing/seeded-random.ts';
 import { FRAME_SALTS_OFFSET, SALTS_BYTES, WAL_HEADER_BYTES } from './format.ts';
 
 const SCHEMA = 'create table items (key integer primary key, body blob); create table orders (id)';

@@ -1,7 +1,7 @@
 import { sql as drizzleSql } from 'drizzle-orm';
 import { sql as kyselySql } from 'kysely';
 import { expect, it } from 'vitest';
-import { queryColumn, startSingleMember } from '../cluster.test-support.ts';
+import { queryColumn, startSingleMember } from '../../../test/sqlite/cluster.ts';
 import type { ExecuteStatement } from '../migrations/migration.ts';
 import { drizzle } from '../orm/drizzle.ts';
 import { kysely } from '../orm/kysely.ts';

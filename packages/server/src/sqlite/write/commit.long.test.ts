@@ -1,6 +1,6 @@
 import { StatementSync } from 'node:sqlite';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { queryColumn, startSingleMember } from '../cluster.test-support.ts';
+import { queryColumn, startSingleMember } from '../../../test/sqlite/cluster.ts';
 
 /** Makes `run` throw after its statement has taken effect, whenever `shouldThrow` says so. */
 function throwAfterRun(shouldThrow: (text: string, lastRowid: number | bigint) => boolean): void {

@@ -14,9 +14,13 @@ it('a transaction of 6 s commits once beside other writers, at a follower and at
   const members = (await loopbackMembers(3)).map(({ name, id, peerPort }) => ({ name, id, peerPort }));
   const children = members.map(({ name }) => {
     const options = { name, members, dataDirectory: temporaryDirectory() };
-    const child = fork(new URL('slow-transaction.fixture.ts', import.meta.url), [JSON.stringify(options)], {
-      execArgv: [],
-    });
+    const child = fork(
+      new URL('../../../test/sqlite/write/slow-transaction.ts', import.meta.url),
+      [JSON.stringify(options)],
+      {
+        execArgv: [],
+      },
+    );
     onTestFinished(() => void child.kill('SIGKILL'));
     return child;
   });

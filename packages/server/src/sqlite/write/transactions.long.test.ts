@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
-import { queryColumn, startSingleMember } from '../cluster.test-support.ts';
+import { queryColumn, startSingleMember } from '../../../test/sqlite/cluster.ts';
 import type { Sql, Statement } from '../index.ts';
 
 const SCHEMA = `create table notes (id integer primary key, text text unique);

@@ -2,9 +2,9 @@
 import { DatabaseSync } from 'node:sqlite';
 import { SessionTable } from '@polder/core/internal';
 import { expect, it, vi } from 'vitest';
+import { Simulation, testScenario } from '../../../test/simulation.ts';
 import { rejectionError } from '../../base/errors.ts';
 import { raceDeadline, sleep, Waiters } from '../../base/waiting.ts';
-import { Simulation, testScenario } from '../../testing/simulation.test-support.ts';
 import { BatchApplier } from '../machine/batches.ts';
 import { commandType } from '../machine/commands.ts';
 import { PendingTransactions } from './calls.ts';

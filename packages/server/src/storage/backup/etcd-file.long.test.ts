@@ -6,7 +6,7 @@ import { utf8 } from '@polder/core/internal';
 import type { KvRequest } from '@polder/core/kv/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MemoryStore } from '../../testing/memory-store.ts';
+import { MemoryStore } from '../../../test/memory-store.ts';
 import { Backup } from './backup.ts';
 import { writeEtcdFile } from './etcd-file.ts';
 

@@ -455,7 +455,7 @@ test('a file at the directory’s path is rejected', async () => {
 /** Starts a process that tries to lock the directory, and returns the first line that it prints. */
 async function spawnLockHolder(path: string): Promise<{ child: ChildProcess; line: string }> {
   const child = spawn(process.execPath, [
-    fileURLToPath(new URL('../../testing/lock-holder.fixture.ts', import.meta.url)),
+    fileURLToPath(new URL('../../../test/lock-holder.ts', import.meta.url)),
     path,
   ]);
   children.push(child);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { stubStatfs } from './free-space.test-support.ts';
+import { stubStatfs } from '../../../test/storage/disk/free-space.ts';
 import { RoomChecker } from './free-space.ts';
 
 test('a file that fills the disk is measured for few of its chunks, and stops exactly at the margin', async () => {

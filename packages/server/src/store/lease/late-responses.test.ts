@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import { Simulation } from '../../../test/simulation.ts';
 import { OperationError } from '../../base/errors.ts';
 import { raceDeadline, sleep } from '../../base/waiting.ts';
-import { Simulation } from '../../testing/simulation.test-support.ts';
 import { LeaseKeeper } from './lease-keeper.ts';
 
 const LOOKUP = { value: { type: 'ok', response: { type: 'leaseGet', lease: { ttlSeconds: 10 } } } };

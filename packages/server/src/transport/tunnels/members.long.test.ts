@@ -9,9 +9,9 @@ import {
 } from '@polder/test-support/in-process-cluster';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { MEMBER_NAMES, pbftOptions } from '../../../test/pbft.ts';
 import { type Member, startMember } from '../../index.ts';
 import { replicatedSqlite } from '../../sqlite/index.ts';
-import { MEMBER_NAMES, pbftOptions } from '../../testing/pbft.test-support.ts';
 import { PeerTransport } from '../peer-transport.ts';
 
 type Database = Awaited<ReturnType<typeof replicatedSqlite>>;

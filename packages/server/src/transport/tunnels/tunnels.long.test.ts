@@ -1,4 +1,4 @@
-/** Tunnels between transports on loopback. The simulator tests silent links and pauses (testing/hunt/links.long.test.ts). */
+/** Tunnels between transports on loopback. The simulator tests silent links and pauses (test/hunt/links.long.test.ts). */
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { utf8 } from '@polder/core/internal';

@@ -6,9 +6,9 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CONVERSATIONS_FIXTURE, createConversationRunner } from './conversations.test-support.ts';
+import { CONVERSATIONS_FIXTURE, createConversationRunner } from '../../../test/databases/postgres/conversations.ts';
+import { hasRealServer, type RealServer, startRealServer } from '../../../test/databases/postgres/real-server.ts';
 import { postgres } from './postgres.ts';
-import { hasRealServer, type RealServer, startRealServer } from './real-server.test-support.ts';
 
 const { differentialScripts } = (await import(CONVERSATIONS_FIXTURE.href)) as {
   readonly differentialScripts: object;

@@ -5,11 +5,11 @@
  */
 import { scenario, seconds } from '@polder/core/simulation';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { hasRealServer, type RealServer, startRealServer } from '../../../test/databases/postgres/real-server.ts';
 import { program } from '../../node/program.ts';
 import { play } from '../../runner/run.ts';
 import type { ReportAction } from '../../runtime/host.ts';
 import { postgres } from './postgres.ts';
-import { hasRealServer, type RealServer, startRealServer } from './real-server.test-support.ts';
 
 interface Statement {
   readonly id: string;
@@ -25,7 +25,7 @@ interface Client {
   end(): Promise<void>;
 }
 
-const FIXTURE = new URL('interleavings.fixture.mjs', import.meta.url);
+const FIXTURE = new URL('../../../test/databases/postgres/interleavings.mjs', import.meta.url);
 const { connect, outcomeOf } = (await import(FIXTURE.href)) as {
   connect(options: object): Promise<Client>;
   outcomeOf(client: Client, statement: Statement): Promise<string>;

@@ -1,11 +1,11 @@
 /**
- * Tests the simulated PostgreSQL server. A *conversation* is a named client script in conversations.fixture.mjs.
+ * Tests the simulated PostgreSQL server. A *conversation* is a named client script in conversations.mjs.
  * Running one returns the lines that it printed.
  */
 import { type FaultSource, seconds } from '@polder/core/simulation';
 import { beforeAll, describe, expect, it } from 'vitest';
+import { CONVERSATIONS_FIXTURE, createConversationRunner } from '../../../test/databases/postgres/conversations.ts';
 import { program } from '../../node/program.ts';
-import { CONVERSATIONS_FIXTURE, createConversationRunner } from './conversations.test-support.ts';
 import { type Postgres, postgres } from './postgres.ts';
 
 const schema = `

@@ -8,7 +8,7 @@ import {
   startSimulatedRedis,
   type TestConnection,
   type TestServer,
-} from './real.test-support.ts';
+} from '../../../test/databases/redis/real.ts';
 import { type Change, COMMANDS } from './server.ts';
 
 /** Key name prefixes by data type, in this order: strings, hashes, lists, sets, sorted sets and streams. */

@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import { describe } from 'vitest';
-import { compareWithNode } from '../../node/comparison/compare.test-support.ts';
+import { compareWithNode } from '../../../test/node/comparison/compare.ts';
 
 /** Helpers for the programs: `show` prints each function's result or error, and `query` prints each query's rows. */
 const PRELUDE = `

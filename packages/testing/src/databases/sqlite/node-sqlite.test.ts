@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { runProgram } from '../../node/run-program.test-support.ts';
+import { runProgram } from '../../../test/node/run-program.ts';
 
 const realModule = process.getBuiltinModule('node:sqlite');
 

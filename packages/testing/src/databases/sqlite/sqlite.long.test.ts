@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module';
 import { crash, type FaultSource, seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../../node/run-program.test-support.ts';
+import { runProgram } from '../../../test/node/run-program.ts';
 
 const NODE_SQLITE_IMPORT = `import { DatabaseSync as Database } from 'node:sqlite';`;
 const BETTER_SQLITE_IMPORT = `import Database from ${JSON.stringify(createRequire(import.meta.url).resolve('better-sqlite3'))};`;

@@ -2,13 +2,13 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { seconds } from '@polder/core/simulation';
 import { expect, it } from 'vitest';
-import { runProgram } from '../../node/run-program.test-support.ts';
+import { runProgram } from '../../../test/node/run-program.ts';
 
 const quotedSqlite3Path = JSON.stringify(createRequire(import.meta.url).resolve('sqlite3'));
 
 it.each([1, 2, 3])('behaves like the native sqlite3 addon, with seed %i', async (seed) => {
-  const nativeOutput = readFileSync(new URL('sqlite3.fixture.txt', import.meta.url), 'utf8');
-  const source = `import ${JSON.stringify(`${import.meta.dirname}/sqlite3.fixture.mjs`)};`;
+  const nativeOutput = readFileSync(new URL('../../../test/databases/sqlite/sqlite3.txt', import.meta.url), 'utf8');
+  const source = `import ${JSON.stringify(`${import.meta.dirname}/../../../test/databases/sqlite/sqlite3.mjs`)};`;
   const { lines, report } = await runProgram(source, { seed, faultPhaseUs: seconds(2) });
   expect(report.violation).toBeNull();
   expect(lines.map((line) => `${line.slice('1: '.length)}\n`).join('')).toBe(nativeOutput);

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { type Fault, scenario } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
+import { runProgram } from '../../../test/node/run-program.ts';
 import { play } from '../../runner/run.ts';
 import { program } from '../program.ts';
-import { runProgram } from '../run-program.test-support.ts';
 
 const SEEDS = 60;
 const folder = temporaryDirectory();

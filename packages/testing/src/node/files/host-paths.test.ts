@@ -44,7 +44,7 @@ test('on Windows, a program finds its own files and modules', () => {
       setInterval(() => {}, 1000);`,
   };
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
-  const args = [join(import.meta.dirname, 'windows-host.fixture.ts'), join(folder, 'main.mjs')];
+  const args = [join(import.meta.dirname, '../../../test/node/files/windows-host.ts'), join(folder, 'main.mjs')];
   expect(JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }))).toEqual({
     lines: ['linux linux main.mjs 5', 'found found found', 'true found', 'child found'],
     violation: null,

@@ -3,8 +3,8 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
+import { runProgram } from '../../../test/node/run-program.ts';
 import { findPackageRoot } from '../files/program-files.ts';
-import { runProgram } from '../run-program.test-support.ts';
 
 const require = createRequire(import.meta.url);
 const CLOCKS = require.resolve('@polder/core/clocks');

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { runProgram } from '../run-program.test-support.ts';
+import { runProgram } from '../../../test/node/run-program.ts';
 
 const SIZES = [0, 10, 66_000, 105_000, 500_000];
 

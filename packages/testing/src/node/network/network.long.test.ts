@@ -2,8 +2,8 @@
 import { type FaultSource, network, partition, seconds } from '@polder/core/simulation';
 import { NORMAL_NETWORK } from '@polder/core/simulation/internal';
 import { describe, expect, it } from 'vitest';
+import { runProgram } from '../../../test/node/run-program.ts';
 import type { Host } from '../../runtime/host.ts';
-import { runProgram } from '../run-program.test-support.ts';
 import type { Connection } from './connection.ts';
 import { HostNames } from './host-names.ts';
 import { Network } from './network.ts';

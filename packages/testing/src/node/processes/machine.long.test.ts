@@ -1,8 +1,8 @@
 /** Tests how the processes of a member end, and what their peers observe. */
 import { type Fault, type FaultSource, rollingRestart, seconds } from '@polder/core/simulation';
 import { describe, expect, it } from 'vitest';
+import { runProgram } from '../../../test/node/run-program.ts';
 import type { ProgramOptions } from '../program.ts';
-import { runProgram } from '../run-program.test-support.ts';
 
 /** Injects a single fault within the first half second. */
 function singleFault(fault: Fault): FaultSource {

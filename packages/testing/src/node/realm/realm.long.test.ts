@@ -11,7 +11,7 @@ import { seconds } from '@polder/core/simulation';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { collectGarbage } from '@polder/test-support/garbage';
 import { describe, expect, it } from 'vitest';
-import { runProgram } from '../run-program.test-support.ts';
+import { runProgram } from '../../../test/node/run-program.ts';
 
 /** All built-in modules, except those that print a deprecation warning when loaded. */
 const MODULES = builtinModules.filter((name) => !/^_|^(?:sys|wasi)$/.test(name));

@@ -1,8 +1,8 @@
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
-import { compareWithNode } from '../comparison/compare.test-support.ts';
-import { runProgram } from '../run-program.test-support.ts';
+import { compareWithNode } from '../../../test/node/comparison/compare.ts';
+import { runProgram } from '../../../test/node/run-program.ts';
 
 const { resolve } = createRequire(import.meta.url);
 const prelude = `import bcrypt from ${JSON.stringify(pathToFileURL(resolve('bcrypt')))}; import argon2 from ${JSON.stringify(pathToFileURL(resolve('argon2')))};

@@ -1,15 +1,15 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { randomAt, scaleRandom } from '../../../base/random.ts';
+import { isCausal } from '../../../../test/verification/checkers/causal/brute-force.ts';
 import {
   historyCount,
   type OperationTuple,
   propertyOptions,
   sequentialHistory,
   TIMEOUT_MS,
-} from '../recorded.test-support.ts';
+} from '../../../../test/verification/checkers/recorded.ts';
+import { randomAt, scaleRandom } from '../../../base/random.ts';
 import type { RecordedOperation } from '../recorded.ts';
-import { isCausal } from './brute-force.test-support.ts';
 import { checkCausal } from './check.ts';
 import type { CausalModel } from './model.ts';
 

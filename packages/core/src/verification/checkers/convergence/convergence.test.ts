@@ -1,6 +1,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type OperationTuple, propertyOptions, sequentialHistory, TIMEOUT_MS } from '../recorded.test-support.ts';
+import {
+  type OperationTuple,
+  propertyOptions,
+  sequentialHistory,
+  TIMEOUT_MS,
+} from '../../../../test/verification/checkers/recorded.ts';
 import { checkConvergence, checkReplicaStates } from './check.ts';
 
 describe('final reads', () => {

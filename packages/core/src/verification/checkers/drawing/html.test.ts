@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { operation, sequentialOperations } from '../../../../test/verification/checkers/drawing/operations.ts';
 import type { HistoryDrawing } from './history-drawing.ts';
 import { drawHtml } from './html.ts';
-import { operation, sequentialOperations } from './operations.test-support.ts';
 
 // The arguments of `operation` are: process, function, value, and the history positions of invocation and completion.
 const staleRead = operation(0, 'read', 1, 4, 5);

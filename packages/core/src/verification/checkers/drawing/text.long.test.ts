@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { operation, sequentialOperations } from '../../../../test/verification/checkers/drawing/operations.ts';
 import { displayWidth } from './describe.ts';
 import type { HistoryDrawing } from './history-drawing.ts';
-import { operation, sequentialOperations } from './operations.test-support.ts';
 import { drawText } from './text.ts';
 
 const staleRead = operation(1, 'read', 1, 8, 9);

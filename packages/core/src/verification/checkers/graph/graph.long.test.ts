@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { propertyOptions, TIMEOUT_MS } from '../recorded.test-support.ts';
+import { propertyOptions, TIMEOUT_MS } from '../../../../test/verification/checkers/recorded.ts';
 import { computeLevels, findComponents } from './components.ts';
 import { CycleSearch, type CycleShape } from './cycles.ts';
 import { type Digraph, DigraphBuilder, type Edge } from './digraph.ts';

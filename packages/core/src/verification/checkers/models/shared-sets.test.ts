@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { createRandomInt } from '../clients.test-support.ts';
+import { createRandomInt } from '../../../../test/verification/checkers/clients.ts';
 import { checkLinearizable, type HistoryEvent } from '../index.ts';
 import { SetInterner, type SharedSet } from './shared-sets.ts';
 

@@ -1,10 +1,10 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { createRandomInt, type RandomInt } from '../../../../test/verification/checkers/clients.ts';
 import { text, utf8 } from '../../../base/bytes.ts';
 import { encodeKvRequest } from '../../../kv/codec.ts';
 import type { KvRequest, RequestOp, ResponseOp } from '../../../kv/request.ts';
 import { KvStateMachine } from '../../../kv/state-machine.ts';
-import { createRandomInt, type RandomInt } from '../clients.test-support.ts';
 import { checkKv, formatHistory, type HistoryEvent } from '../index.ts';
 import type { KvHistoryRequest, KvHistoryResponse } from './kv-operation.ts';
 import { KvState, responseMatches } from './kv-state.ts';

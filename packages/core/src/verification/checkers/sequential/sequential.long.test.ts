@@ -1,14 +1,14 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { randomAt, scaleRandom } from '../../../base/random.ts';
-import { checkCausal } from '../causal/check.ts';
 import {
   type OperationTuple,
   propertyOptions,
   sequentialHistory,
   subsets,
   TIMEOUT_MS,
-} from '../recorded.test-support.ts';
+} from '../../../../test/verification/checkers/recorded.ts';
+import { randomAt, scaleRandom } from '../../../base/random.ts';
+import { checkCausal } from '../causal/check.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkSequential } from './check.ts';
 

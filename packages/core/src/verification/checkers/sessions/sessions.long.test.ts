@@ -1,13 +1,13 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { checkCausal } from '../causal/check.ts';
 import {
   type OperationTuple,
   permutations,
   propertyOptions,
   sequentialHistory,
   TIMEOUT_MS,
-} from '../recorded.test-support.ts';
+} from '../../../../test/verification/checkers/recorded.ts';
+import { checkCausal } from '../causal/check.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkSessions } from './check.ts';
 import type { SessionGuarantee, VersionedOperation } from './model.ts';

@@ -1,8 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { propertyOptions, sequentialHistory, TIMEOUT_MS } from '../recorded.test-support.ts';
+import { propertyOptions, sequentialHistory, TIMEOUT_MS } from '../../../../test/verification/checkers/recorded.ts';
+import { isFullyObserved, isSerializable } from '../../../../test/verification/checkers/transactions/brute-force.ts';
 import type { RecordedOperation } from '../recorded.ts';
-import { isFullyObserved, isSerializable } from './brute-force.test-support.ts';
 import { checkTransactions } from './check.ts';
 
 const KEYS = ['x', 'y'];

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
+import { historyCount, sequentialHistory } from '../../../../test/verification/checkers/recorded.ts';
+import { type Isolation, runTinyDatabase } from '../../../../test/verification/checkers/transactions/tiny-database.ts';
 import { randomAt, scaleRandom } from '../../../base/random.ts';
-import { historyCount, sequentialHistory } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkTransactions } from './check.ts';
 import type { TransactionModel } from './model.ts';
-import { type Isolation, runTinyDatabase } from './tiny-database.test-support.ts';
 
 function txns(...values: unknown[][]): RecordedOperation[] {
   return sequentialHistory(...values.map((value, process) => [process, 'txn', value, ''] as const));

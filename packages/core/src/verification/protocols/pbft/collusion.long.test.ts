@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { Colluders, type RandomBelow } from '../../../../test/verification/protocols/pbft/collusion.ts';
 import { randomAt, scaleRandom } from '../../../base/random.ts';
 import type { PbftRules } from '../../../consensus/pbft/index.ts';
-import { Colluders, type RandomBelow } from './collusion.test-support.ts';
 import { FIRST_CLIENT_ID, MS, PbftCluster } from './manual-cluster.ts';
 
 /** A schedule is one random sequence of faults and requests. Set POLDER_SCHEDULES=1000 to run more of them. */

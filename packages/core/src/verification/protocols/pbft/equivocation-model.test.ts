@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import {
+  EquivocationModel,
+  type EquivocationOptions,
+} from '../../../../test/verification/protocols/pbft/equivocation-model.ts';
 import { explore } from '../../explore/explorer.ts';
-import { EquivocationModel, type EquivocationOptions } from './equivocation-model.test-support.ts';
 
 const FIRST_VIEW: EquivocationOptions = { allowViewChange: false };
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { EquivocationModel } from '../../../../test/verification/protocols/pbft/equivocation-model.ts';
 import { explore } from '../../explore/explorer.ts';
 import { runOnce } from '../../simulation/search/run.ts';
 import { unreachedConditions } from '../../simulation/search/search.ts';
 import type { Trace } from '../../simulation/search/trace.ts';
-import { EquivocationModel } from './equivocation-model.test-support.ts';
 import { generalPbft, longPbft } from './searches.ts';
 
 const SEEDS = 5;

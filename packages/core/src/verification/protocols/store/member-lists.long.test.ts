@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { Hosts } from '../../../../test/verification/protocols/store/hosts.ts';
 import { RandomStreams } from '../../simulation/world/random-streams.ts';
-import { Hosts } from './hosts.test-support.ts';
 
 const PROTOCOLS = ['raft', 'paxos'] as const;
 const SEEDS = 20;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type Conditions, type Load, LoadedCluster } from './load.test-support.ts';
+import { type Conditions, type Load, LoadedCluster } from '../../../../test/verification/protocols/store/load.ts';
 
 const NARROW = { bytesPerSecond: 100_000 };
 const OVERLOAD = { valueBytes: 8_000, perSecond: 40, seconds: 10 };

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RecorderWorld } from '../participants/recorder.test-support.ts';
+import { RecorderWorld } from '../../../../test/verification/simulation/participants/recorder.ts';
 import { type NetworkConditions, NORMAL_NETWORK } from '../world/network.ts';
 import { applyFault, describeFault, FAULTS, type Fault, type FaultType } from './fault.ts';
 import { planRecovery } from './nemesis.ts';

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { createRecorderProtocol } from '../participants/recorder.test-support.ts';
+import { createRecorderProtocol } from '../../../../test/verification/simulation/participants/recorder.ts';
 import { Simulation } from '../simulation.ts';
 import { defaultFaultBudget, type FaultBudget, isWithinBudget } from './budget.ts';
 import { clock, disk } from './disks-and-clocks.ts';

@@ -1,11 +1,15 @@
 import { describe, expect, it } from 'vitest';
+import {
+  type BroadcastMessage,
+  createRecorderProtocol,
+  Recorder,
+} from '../../../../test/verification/simulation/participants/recorder.ts';
 import type { Json } from '../protocol.ts';
 import { check } from '../search/check.ts';
 import { type Scenario, scenario } from '../search/scenario.ts';
 import { milliseconds } from '../search/spec.ts';
 import { directWorkload } from '../workloads/index.ts';
 import type { ParticipantTypes, Self } from './index.ts';
-import { type BroadcastMessage, createRecorderProtocol, Recorder } from './recorder.test-support.ts';
 
 class Counter {
   count = 1;

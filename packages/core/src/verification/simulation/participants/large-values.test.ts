@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { RecorderWorld } from './recorder.test-support.ts';
+import { RecorderWorld } from '../../../../test/verification/simulation/participants/recorder.ts';
 
 const MS = 1_000;
 const LARGE_VALUE = 'ä'.repeat(2_000_000);

@@ -1,10 +1,13 @@
 /** Tests participants: simulated members that are written as a set of callbacks. */
 import { describe, expect, it } from 'vitest';
+import {
+  createRecorderProtocol,
+  RecorderWorld,
+} from '../../../../test/verification/simulation/participants/recorder.ts';
 import { applyFault } from '../faults/index.ts';
 import type { Json } from '../protocol.ts';
 import { Simulation } from '../simulation.ts';
 import { participants } from './protocol.ts';
-import { createRecorderProtocol, RecorderWorld } from './recorder.test-support.ts';
 
 const MS = 1_000;
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { RecorderWorld } from '../../../../test/verification/simulation/participants/recorder.ts';
 import { applyFault } from '../faults/index.ts';
 import { NORMAL_NETWORK } from '../world/network.ts';
-import { RecorderWorld } from './recorder.test-support.ts';
 
 const MS = 1_000;
 

@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { createRecorderProtocol, Recorder } from '../../../../test/verification/simulation/participants/recorder.ts';
 import { randomAt, scaleRandom } from '../../../base/random.ts';
 import { raft } from '../../protocols/raft/protocol.ts';
 import { crash } from '../faults/index.ts';
 import type { ParticipantTypes } from '../participants/index.ts';
-import { createRecorderProtocol, Recorder } from '../participants/recorder.test-support.ts';
 import { directWorkload } from '../workloads/index.ts';
 import { type Check, check, consistent, linearizable } from './check.ts';
 import {

@@ -1,11 +1,15 @@
 import { describe, expect, it } from 'vitest';
+import {
+  type BroadcastMessage,
+  createRecorderProtocol,
+  Recorder,
+} from '../../../../test/verification/simulation/participants/recorder.ts';
 import { RAFT_RULES } from '../../../consensus/raft/index.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import { raft } from '../../protocols/raft/protocol.ts';
 import { generalRaft } from '../../protocols/raft/searches.ts';
 import { crash, pause } from '../faults/index.ts';
 import type { ParticipantTypes, Self } from '../participants/index.ts';
-import { type BroadcastMessage, createRecorderProtocol, Recorder } from '../participants/recorder.test-support.ts';
 import type { Json } from '../protocol.ts';
 import { directWorkload } from '../workloads/index.ts';
 import { check } from './check.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { createRecorderProtocol } from '../../../../test/verification/simulation/participants/recorder.ts';
+import { createRegisterScenario, readsAndWrites } from '../../../../test/verification/simulation/search/register.ts';
 import { crash, type FaultType, network, partition, pause } from '../faults/index.ts';
 import type { ParticipantTypes } from '../participants/index.ts';
-import { createRecorderProtocol } from '../participants/recorder.test-support.ts';
 import { directWorkload } from '../workloads/index.ts';
-import { createRegisterScenario, readsAndWrites } from './register.test-support.ts';
 import { type Scenario, scenario } from './scenario.ts';
 import { milliseconds, type View } from './spec.ts';
 import type { Trace } from './trace.ts';

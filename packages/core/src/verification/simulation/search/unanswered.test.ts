@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { createRecorderProtocol, Recorder } from '../../../../test/verification/simulation/participants/recorder.ts';
 import { crash, disk, partition, pause } from '../faults/index.ts';
 import type { ParticipantTypes } from '../participants/index.ts';
-import { createRecorderProtocol, Recorder } from '../participants/recorder.test-support.ts';
 import { type ClientOperation, directWorkload } from '../workloads/index.ts';
 import { type Scenario, scenario } from './scenario.ts';
 

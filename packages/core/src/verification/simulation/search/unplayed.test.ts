@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import {
+  createRegisterScenario,
+  DUPLICATE_WRITE_TRACE,
+  readsAndWrites,
+} from '../../../../test/verification/simulation/search/register.ts';
 import { generalRaft } from '../../protocols/raft/searches.ts';
 import { kv } from '../../protocols/store/workloads/kv.ts';
-import { createRegisterScenario, DUPLICATE_WRITE_TRACE, readsAndWrites } from './register.test-support.ts';
 import type { ScriptStep, Trace } from './trace.ts';
 
 const getReplayWarnings = (trace: Trace, scenario = createRegisterScenario()): readonly string[] =>

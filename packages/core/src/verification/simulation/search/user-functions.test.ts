@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import type { ParticipantTypes, Self } from '../participants/index.ts';
 import {
   type BroadcastMessage,
   createRecorderProtocol,
   Recorder,
   type RecorderState,
-} from '../participants/recorder.test-support.ts';
+} from '../../../../test/verification/simulation/participants/recorder.ts';
+import type { ParticipantTypes, Self } from '../participants/index.ts';
 import { type ClientOperation, directWorkload, done, type Workload } from '../workloads/index.ts';
 import { type Check, check } from './check.ts';
 import { type Scenario, scenario } from './scenario.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { createRecorderProtocol } from '../../../../test/verification/simulation/participants/recorder.ts';
 import type { Fault } from '../faults/index.ts';
-import { createRecorderProtocol } from '../participants/recorder.test-support.ts';
 import { directWorkload } from '../workloads/index.ts';
 import { scenario } from './scenario.ts';
 import { generateVariations, type Trace } from './trace.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { append, createDiskWithFile, createSeededRandom } from '../../../../test/verification/simulation/world/disk.ts';
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
-import { append, createDiskWithFile, createSeededRandom } from './disk.test-support.ts';
 import { SimulatedDisk } from './disk.ts';
 
 const readContents = (disk: SimulatedDisk, file: string): string | null => {

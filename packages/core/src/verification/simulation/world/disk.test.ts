@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { append, createDiskWithFile, createSeededRandom } from '../../../../test/verification/simulation/world/disk.ts';
 import { ByteReader, ByteWriter, utf8 } from '../../../base/bytes.ts';
-import { append, createDiskWithFile, createSeededRandom } from './disk.test-support.ts';
 import { SimulatedDisk } from './disk.ts';
 
 describe('a simulated disk', () => {

@@ -1,7 +1,7 @@
 /** Runs each lesson that has a custom picture instead of the cluster diagram, and checks its text against the run. */
 import { describe, expect, test } from 'vitest';
+import { expectTrueFigures } from '../../../../test/views/lessons/figures.ts';
 import { LESSONS } from '../catalog.ts';
-import { expectTrueFigures } from '../figures.test-support.ts';
 import type { ShownFrames } from '../lesson.ts';
 import { computeFrames } from './recordings.ts';
 import { buildScript } from './script.ts';

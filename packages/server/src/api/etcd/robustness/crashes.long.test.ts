@@ -5,8 +5,8 @@ import { polderProgram } from '@polder/test-support/polder-process';
 import { ProcessCluster, type ProcessMember } from '@polder/test-support/process-cluster';
 import { waitFor } from '@polder/test-support/waiting';
 import { expect, onTestFinished, test } from 'vitest';
-import type { Client } from '../../../testing/client.ts';
-import { connectClient, readState } from './calls.test-support.ts';
+import { connectClient, readState } from '../../../../test/api/etcd/robustness/calls.ts';
+import type { Client } from '../../../../test/client.ts';
 
 const WRITERS = 16;
 const VALUE = new Uint8Array(10_000);

@@ -7,9 +7,6 @@ import { utf8 } from '@polder/core/internal';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { closeMembers, STABLE_TIMING, startClusterOf } from '@polder/test-support/in-process-cluster';
 import { afterEach, expect, test } from 'vitest';
-import { type Member, startMember } from '../../../embed/member/member.ts';
-import { LmdbStorage, type LmdbStorageOptions } from '../../../storage/lmdb-storage.ts';
-import { enableAuth } from '../../../testing/client.ts';
 import {
   ALL_KEYS,
   connectClient,
@@ -17,7 +14,10 @@ import {
   openWatch,
   readRevisionsThrough,
   readState,
-} from './calls.test-support.ts';
+} from '../../../../test/api/etcd/robustness/calls.ts';
+import { enableAuth } from '../../../../test/client.ts';
+import { type Member, startMember } from '../../../embed/member/member.ts';
+import { LmdbStorage, type LmdbStorageOptions } from '../../../storage/lmdb-storage.ts';
 
 const SHORT_LOG = {
   snapshotEntries: 5,

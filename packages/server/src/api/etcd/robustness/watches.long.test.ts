@@ -1,7 +1,12 @@
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test } from 'vitest';
+import {
+  ALL_KEYS,
+  inclusiveRange,
+  openWatch,
+  readRevisionsThrough,
+} from '../../../../test/api/etcd/robustness/calls.ts';
 import { type Member, type MemberOptions, startMember } from '../../../embed/member/member.ts';
-import { ALL_KEYS, inclusiveRange, openWatch, readRevisionsThrough } from './calls.test-support.ts';
 
 /** Far more data than the in-memory change buffer and a connection's flow-control windows can hold. */
 const BULK_LOAD = { puts: 200, value: new Uint8Array(200_000) };

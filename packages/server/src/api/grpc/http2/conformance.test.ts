@@ -1,9 +1,6 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { ServerConnection } from './connection.ts';
-import { ErrorCode, encodeUint32, Flag, FrameType } from './frames.ts';
-import { encodeHeaders } from './hpack.ts';
 import {
   createReader,
   data,
@@ -15,7 +12,10 @@ import {
   REQUEST_HEADERS,
   settings,
   windowUpdate,
-} from './raw-client.test-support.ts';
+} from '../../../../test/api/grpc/http2/raw-client.ts';
+import { ServerConnection } from './connection.ts';
+import { ErrorCode, encodeUint32, Flag, FrameType } from './frames.ts';
+import { encodeHeaders } from './hpack.ts';
 import type { ServerStream } from './stream.ts';
 
 const { protocol, flowControl, streamClosed, frameSize, compression } = ErrorCode;

@@ -2,9 +2,6 @@ import { once } from 'node:events';
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { ServerConnection } from './connection.ts';
-import { ErrorCode, encodeUint32, Flag, FrameType } from './frames.ts';
-import { encodeHeaders } from './hpack.ts';
 import {
   createReader,
   data,
@@ -16,7 +13,10 @@ import {
   type ReceivedFrame,
   settings,
   windowUpdate,
-} from './raw-client.test-support.ts';
+} from '../../../../test/api/grpc/http2/raw-client.ts';
+import { ServerConnection } from './connection.ts';
+import { ErrorCode, encodeUint32, Flag, FrameType } from './frames.ts';
+import { encodeHeaders } from './hpack.ts';
 import type { ServerStream } from './stream.ts';
 import { TIME_SLICE_MS } from './time-slice.ts';
 

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { afterEach, expect, test, vi } from 'vitest';
+import { headers, PREFACE, settings } from '../../../../test/api/grpc/http2/raw-client.ts';
 import { ServerConnection } from './connection.ts';
-import { headers, PREFACE, settings } from './raw-client.test-support.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 

@@ -5,9 +5,9 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
+import { createReader } from '../../../../test/api/grpc/http2/raw-client.ts';
 import { ServerConnection } from './connection.ts';
 import { encodeHeaders } from './hpack.ts';
-import { createReader } from './raw-client.test-support.ts';
 import type { ServerStream } from './stream.ts';
 
 /** The h2spec cases that are expected to fail, and why. */

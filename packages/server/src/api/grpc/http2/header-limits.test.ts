@@ -2,10 +2,10 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
+import { EMPTY, frame, headers, PREFACE, RawClient, settings } from '../../../../test/api/grpc/http2/raw-client.ts';
 import { ServerConnection } from './connection.ts';
 import { ErrorCode, Flag, FRAME_HEADER_BYTES, FrameType, MAX_FRAME_BYTES } from './frames.ts';
 import { encodeHeaders } from './hpack.ts';
-import { EMPTY, frame, headers, PREFACE, RawClient, settings } from './raw-client.test-support.ts';
 
 const MAX_BLOCK_BYTES = 1024 * 1024;
 

@@ -4,9 +4,9 @@ import { WatchResponse } from '@polder/client/internal/generated/etcdserverpb/rp
 import { utf8 } from '@polder/core/internal';
 import { hasEtcd, withEtcd } from '@polder/test-support/etcd-process';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { ETCD_GATEWAY_TRANSCRIPT, recordGatewayTranscript } from '../../../../test/gateway-transcript.ts';
+import { MemoryStore } from '../../../../test/memory-store.ts';
 import { startMember } from '../../../embed/member/member.ts';
-import { ETCD_GATEWAY_TRANSCRIPT, recordGatewayTranscript } from '../../../testing/gateway-transcript.ts';
-import { MemoryStore } from '../../../testing/memory-store.ts';
 import { etcdMethods } from '../../etcd/service.ts';
 import { type ClientListener, startClientListener } from '../listener.ts';
 import { gatewayMethods } from './index.ts';
