@@ -3,8 +3,6 @@ import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { dirname, join, relative, sep } from 'node:path';
 import { packages } from './compiled-modules.mjs';
 
-const isDeclaration = (file) => file.endsWith('.d.ts') && !/\.(test|test-support|fixture)\.d\.ts$/.test(file);
-
 /**
  * Copies a library's type declarations into a CommonJS folder. TypeScript does not let a CommonJS file import the
  * declarations of an ES module, even though `require` can load that module at run time.
@@ -16,7 +14,7 @@ function addCommonJsDeclarations(folder) {
   mkdirSync(target);
   writeFileSync(join(target, 'package.json'), '{ "type": "commonjs" }\n');
   for (const file of readdirSync(dist, { recursive: true })) {
-    if (!isDeclaration(file) || file.startsWith(`commonjs${sep}`)) continue;
+    if (!file.endsWith('.d.ts') || file.startsWith(`commonjs${sep}`)) continue;
     mkdirSync(dirname(join(target, file)), { recursive: true });
     const declarations = readFileSync(join(dist, file), 'utf8');
     writeFileSync(join(target, file), declarations.replace(/\n\/\/# sourceMappingURL=.*$/, '\n'));

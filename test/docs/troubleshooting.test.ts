@@ -10,9 +10,7 @@ import { expect, test } from 'vitest';
 const SOURCE_PATH_PATTERN =
   /^packages\/(core\/src\/(base\/(assert|system-errors)|consensus|driver|kv|log|registers)|server\/src\/(?!sqlite|causality)|client\/src)/;
 const sources = listRepositoryPaths()
-  .filter(
-    (path) => SOURCE_PATH_PATTERN.test(path) && path.endsWith('.ts') && !/\/testing\/|\.test|\.fixture/.test(path),
-  )
+  .filter((path) => SOURCE_PATH_PATTERN.test(path) && path.endsWith('.ts') && !path.includes('.test.'))
   .map(readRepoFile);
 
 /** Error codes that operators and client users never see, grouped by reason. */

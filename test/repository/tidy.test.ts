@@ -98,10 +98,7 @@ describe.each(Object.entries(LAYERS))('the folders of %s', (name, layers) => {
     layers.findIndex((row) => row.includes(path.slice(sourceRoot.length).split('/')[0] ?? ''));
   const topFolder = (path: string) => path.slice(sourceRoot.length).split('/')[0];
   const productionFiles = sources.filter(
-    (path) =>
-      path.startsWith(sourceRoot) &&
-      path.slice(sourceRoot.length).includes('/') &&
-      !/\/testing\/|\.test|\.fixture/.test(path),
+    (path) => path.startsWith(sourceRoot) && path.slice(sourceRoot.length).includes('/') && !path.includes('.test.'),
   );
 
   test('each belong to a layer', () => {
@@ -237,7 +234,7 @@ describe('Markdown files', () => {
 describe('imports across packages', () => {
   const codeFiles = repoPaths.filter((path) => /\.(tsx?|[cm]?js)$/.test(path));
   const commandSources = sources.filter(
-    (path) => /^packages\/(server|cli)\/src\//.test(path) && !/\.(test|fixture)\.ts$/.test(path),
+    (path) => /^packages\/(server|cli)\/src\//.test(path) && !path.endsWith('.test.ts'),
   );
 
   test('no file imports from the src or dist of another package by relative path', () => {
@@ -245,7 +242,7 @@ describe('imports across packages', () => {
     const crossPackageImports = codeFiles
       .flatMap((path) => listRelativeImports(path).map((target) => ({ path, target })))
       .filter(({ path, target }) => {
-        const [, owner] = /^(packages\/[^/]+\/|test\/support\/)(?:src|dist)\//.exec(target) ?? [];
+        const [, owner] = /^(packages\/[^/]+\/|test\/support\/)(?:src|dist|test)\//.exec(target) ?? [];
         return owner !== undefined && !path.startsWith(owner);
       });
     expect(
