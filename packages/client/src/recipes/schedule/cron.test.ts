@@ -85,7 +85,7 @@ test.each<ScheduleTimes>([
   expect(runs).toEqual(['01-02T13:00']);
 });
 
-test.each<[ScheduleTimes, ScheduleTimes, string[]]>([
+test.each<[ScheduleTimes, ScheduleTimes & { missed?: 'each' }, string[]]>([
   [{ cron: '0 8 * * *' }, { cron: '0 8,20 * * *' }, ['01-01T08:00:00']],
   [{ cron: '0 8,9,10,11 * * *' }, { cron: '30 7 * * *' }, ['01-01T08:00:00']],
   [{ cron: '0 8,10,11 * * *' }, { cron: '0 9,10,11 * * *' }, ['01-01T08:00:00']],

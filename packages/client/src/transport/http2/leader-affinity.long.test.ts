@@ -9,7 +9,7 @@ afterEach(closeMembers);
 test('a move to the leader fails no call, repeats no write, and keeps locks and watches', async () => {
   const { leader, followers } = await startCluster({ transport: 'mixed', timing: STABLE_TIMING });
   const reached: string[] = [];
-  await using store = await connect([followers[0].clientUrl], {
+  await using store = await connect([followers[0].clientUrl ?? ''], {
     onConnection: ({ type, endpoint }) => type === 'up' && reached.push(`http://${endpoint}`),
   });
   await using lock = await store.lock('lock');
@@ -19,7 +19,7 @@ test('a move to the leader fails no call, repeats no write, and keeps locks and 
     .watch('quiet', { from: revision + 1 })
     [Symbol.asyncIterator]()
     .next();
-  const { hostname, port } = new URL(leader.clientUrl);
+  const { hostname, port } = new URL(leader.clientUrl ?? '');
   const admin = await GrpcClient.connect(hostname, Number(port), 60_000);
   onTestFinished(() => admin.close());
   const compact = (upTo: number) => {

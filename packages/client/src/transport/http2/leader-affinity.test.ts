@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { VirtualClock } from '../../../test/virtual-clock.ts';
 import { StatusResponse } from '../../generated/etcdserverpb/rpc.ts';
-import { Endpoints } from './endpoints.ts';
+import { type Endpoint, Endpoints } from './endpoints.ts';
 import { LeaderAffinity } from './leader-affinity.ts';
 import type { Traffic } from './member-connection.ts';
 
@@ -9,38 +9,41 @@ const MEMBERS = ['a:1', 'b:1', 'c:1'];
 const WRITES: Traffic[] = ['serialWrite'];
 
 /** The client first reaches the first of `configured`. An address without a round trip does not answer. */
-function startClient({ configured = ['a:1'], roundTripMs = { 'a:1': 1, 'b:1': 1, 'c:1': 1 } as object } = {}) {
+function startClient({
+  configured = ['a:1'],
+  roundTripMs = { 'a:1': 1, 'b:1': 1, 'c:1': 1 } as Record<string, number>,
+} = {}) {
   const clock = new VirtualClock();
   const endpoints = new Endpoints(configured, false, () => 0, { clusterId: 1n });
   const addresses = MEMBERS.map((address) => `http://${address}`);
   endpoints.setDiscovered(addresses);
   const world = { leader: 'b:1', moves: [] as string[], dials: 0, open: 0 };
   const toId = (address: string) => BigInt(address.charCodeAt(0));
-  const createConnection = (endpoint) => ({
+  const createConnection = (endpoint: Endpoint) => ({
     endpoint,
     addresses,
-    refreshMembers: () => clock.sleep(roundTripMs[endpoint.address]),
+    refreshMembers: () => clock.sleep(roundTripMs[endpoint.address] ?? 0),
     call: async () => {
-      const empty = StatusResponse.decode(Uint8Array.of(0x0a, 0));
-      const header = { ...empty.header, memberId: toId(endpoint.address) };
+      const empty = StatusResponse.decode(new Uint8Array());
+      const header = { clusterId: 1n, memberId: toId(endpoint.address), revision: 1n, raftTerm: 1n };
       return StatusResponse.encode({ ...empty, header, leader: toId(world.leader) }).finish();
     },
     close: () => world.open--,
   });
   const connections = {
-    usableConnection: createConnection(endpoints.inDialOrder()[0]),
-    open: async (endpoint) => {
+    usableConnection: createConnection(endpoints.inDialOrder()[0] as Endpoint),
+    open: async (endpoint: Endpoint) => {
       world.dials++;
       if (!(endpoint.address in roundTripMs)) throw new Error('refused');
       world.open++;
       return createConnection(endpoint);
     },
   };
-  const onLeaderFound = (endpoint) => {
+  const onLeaderFound = (endpoint: Endpoint) => {
     world.moves.push(endpoint.address);
     connections.usableConnection = createConnection(endpoint);
   };
-  const affinity = new LeaderAffinity({ clock, endpoints, connections, onLeaderFound });
+  const affinity = new LeaderAffinity({ clock, endpoints, connections: connections as never, onLeaderFound });
   const run = async (seconds: number, traffic = WRITES) => {
     for (const endMs = clock.monotonicMs() + seconds * 1_000; clock.monotonicMs() < endMs; await clock.sleep(200))
       for (let round = 0; round < 10; round++) for (const each of traffic) affinity.onTraffic(each);
@@ -90,7 +93,7 @@ test('a client whose addresses the members do not advertise moves among its own'
 test('a client follows a leader that changes every five seconds only a few times', async () => {
   const { world, run } = startClient();
   for (let turn = 0; turn < 240; turn++) {
-    world.leader = MEMBERS[turn % 3];
+    world.leader = MEMBERS[turn % 3] as string;
     await run(5);
   }
   expect(world.moves.length).toBeGreaterThan(1);
