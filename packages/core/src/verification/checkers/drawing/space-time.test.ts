@@ -1,12 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { displayWidth } from './describe.ts';
-import {
-  type DrawnMessage,
-  drawSpaceTimeSvg,
-  drawSpaceTimeText,
-  type MemberChange,
-  type SpaceTimeDrawing,
-} from './space-time.ts';
+import { type DrawnMessage, drawSpaceTimeText, type MemberChange, type SpaceTimeDrawing } from './space-time.ts';
 
 const message = (from: number, to: number, sentUs: number, receivedUs: number | null, label: string): DrawnMessage => {
   return { from, to, sentUs, receivedUs, label };
@@ -34,8 +28,6 @@ const ELECTION: SpaceTimeDrawing = {
     change(2, 151_000, 'leader', 'leads, term 2'),
   ],
 };
-
-const countOccurrences = (text: string, substring: string): number => text.split(substring).length - 1;
 
 describe('drawSpaceTimeText', () => {
   it('lists state changes, lost messages and arrivals (with latency) in time order', () => {
@@ -78,50 +70,5 @@ describe('drawSpaceTimeText', () => {
     const findLine = (words: string): number => lines.findIndex((line) => line.includes(words));
     expect(findLine('vote yes')).toBeLessThan(findLine('m2 leads, term 2'));
     expect(findLine('m2 is a candidate')).toBeLessThan(findLine('vote? term 2, lost'));
-  });
-});
-
-describe('drawSpaceTimeSvg', () => {
-  it('draws an arrow for each delivered message and a cross for each lost one', () => {
-    const svg = drawSpaceTimeSvg(ELECTION);
-    expect(countOccurrences(svg, 'marker-end="url(#head)"')).toBe(4);
-    expect(countOccurrences(svg, 'class="cross"')).toBe(2);
-    expect(svg).toContain('<title>vote yes: m3 to m2, sent at 150.6 ms, arrived 400 µs later</title>');
-    expect(svg).toContain('<title>append 1, term 1: m1 to m3, sent at 1 ms, lost</title>');
-  });
-
-  it('draws arrows forward in time, even with zero latency', () => {
-    const svg = drawSpaceTimeSvg({
-      ...ELECTION,
-      messages: [...ELECTION.messages, message(3, 1, 9_000, 9_000, 'at once')],
-    });
-    const arrows = [...svg.matchAll(/class="arrow" d="M\S+ (\S+?)L\S+ (\S+?)"/g)];
-    expect(arrows).toHaveLength(5);
-    for (const [, from, to] of arrows) expect(Number(to)).toBeGreaterThan(Number(from));
-  });
-
-  it('shows that a member is down, even if it crashed before the first drawn row', () => {
-    expect(drawSpaceTimeSvg(ELECTION)).toContain('class="span down"');
-    const lastRowsSvg = drawSpaceTimeSvg({ ...ELECTION, maxMoments: 3 });
-    expect(lastRowsSvg).toContain('9 earlier lines');
-    expect(countOccurrences(lastRowsSvg, 'class="span down"')).toBe(1);
-    expect(countOccurrences(lastRowsSvg, 'class="span candidate"')).toBe(1);
-  });
-
-  it('shows malicious labels as text', () => {
-    const maliciousLabel = '</title><script>alert(1)</script>"\u202e';
-    const svg = drawSpaceTimeSvg({
-      members: [1, 2],
-      messages: [message(1, 2, 0, 1, maliciousLabel)],
-      changes: [change(1, 0, 'leader', maliciousLabel)],
-    });
-    expect(svg).not.toContain('<script');
-    expect(svg).not.toContain('\u202e');
-    expect(svg).toContain('&lt;script&gt;');
-  });
-
-  it('renders deterministically', () => {
-    expect(drawSpaceTimeSvg(structuredClone(ELECTION))).toBe(drawSpaceTimeSvg(ELECTION));
-    expect(drawSpaceTimeText(structuredClone(ELECTION))).toBe(drawSpaceTimeText(ELECTION));
   });
 });

@@ -2,7 +2,7 @@
 
 import { checkArgument } from '../../../base/argument-checks.ts';
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../../clocks/chart.ts';
-import { drawChartSvg, drawChartText, type Glyphs } from '../../../clocks/chart-drawing.ts';
+import { drawChartText, type Glyphs } from '../../../clocks/chart-drawing.ts';
 import { ARRAY, WIDTH } from '../arguments.ts';
 import { displayWidth, formatDuration, pad, plural, toAscii, toPrintable, truncate } from './describe.ts';
 
@@ -64,7 +64,7 @@ const ASCII: Glyphs = {
   arrows: { line: '-', right: '>', left: '<', lost: 'x' },
 };
 
-const DEFAULT_MAX_EVENTS = { text: 60, svg: 200 } as const;
+const DEFAULT_MAX_EVENTS = 60;
 
 /**
  * Draws messages for a terminal. Time runs from top to bottom. Each member has a lane, and each arrival, loss or state
@@ -72,7 +72,8 @@ const DEFAULT_MAX_EVENTS = { text: 60, svg: 200 } as const;
  * while down.
  */
 export function drawSpaceTimeText(drawing: SpaceTimeText): string {
-  checkDrawing(drawing, 'drawSpaceTimeText');
+  for (const field of ['members', 'messages', 'changes'] as const)
+    checkArgument(ARRAY, drawing?.[field], `drawing.${field}`, 'drawSpaceTimeText({ members, messages, changes })');
   const { members, widthColumns = 80 } = drawing;
   checkArgument(
     WIDTH,
@@ -81,7 +82,7 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
     'drawSpaceTimeText({ members, messages, changes, widthColumns: 80 })',
   );
   const toCharset = (text: string): string => (drawing.ascii === true ? toAscii(text) : text);
-  const { chart, times, omittedCount } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_EVENTS.text);
+  const { chart, times, omittedCount } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_EVENTS);
   const laneWidth = Math.max(4, Math.min(10, Math.floor((widthColumns * 0.5) / Math.max(members.length, 1))));
   const laneWidths = members.map(() => laneWidth);
   const { header, rows } = drawChartText(chart, laneWidths, drawing.ascii === true ? ASCII : UNICODE);
@@ -98,27 +99,6 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
   }
   const text = lines.map((line) => `${line.trimEnd()}\n`).join('');
   return drawing.ascii === true ? text.replaceAll('…', '~') : text;
-}
-
-/**
- * Draws the messages of a run as a self-contained SVG image. Time runs from top to bottom, and events are spaced
- * evenly. Each member has a lane, and each message is an arrow from sender to receiver.
- */
-export function drawSpaceTimeSvg(drawing: SpaceTimeDrawing): string {
-  checkDrawing(drawing, 'drawSpaceTimeSvg');
-  const { chart, times, omittedCount } = layOut(drawing, drawing.maxMoments ?? DEFAULT_MAX_EVENTS.svg);
-  const title = `Messages between ${plural(drawing.members.length, 'member')}; time runs down`;
-  return drawChartSvg(chart, {
-    title,
-    times,
-    notes: omittedCount === 0 ? [] : [`${plural(omittedCount, 'earlier line')} left out`],
-  });
-}
-
-function checkDrawing(drawing: SpaceTimeDrawing | undefined, functionName: string): void {
-  for (const field of ['members', 'messages', 'changes'] as const) {
-    checkArgument(ARRAY, drawing?.[field], `drawing.${field}`, `${functionName}({ members, messages, changes })`);
-  }
 }
 
 /** An event with its own row. A message gets its row at its arrival time or, if lost, at its send time. */

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { drawHtml } from '../drawing/html.ts';
 import { drawText } from '../drawing/text.ts';
 import { clientOf, formatHistory, pairOperations } from '../history.ts';
 import {
@@ -91,12 +90,10 @@ test('the messages of all checkers use client names', () => {
   }
 });
 
-test('drawings escape client names, and keep long names within the maximum width', () => {
+test('a drawing shows client names, and keeps long names within the maximum width', () => {
   const operations = pairOperations(
     readHistory(jsonLines(['<b>ann', 'write', 1], ['名'.repeat(60), 'read', 1])).events,
   );
-  expect(drawHtml({ operations })).toContain('&lt;b&gt;ann');
-  expect(drawHtml({ operations })).not.toContain('<b>ann');
   const text = drawText({ operations, ascii: true });
   expect(text).toContain('<b>ann');
   expect(Math.max(...text.split('\n').map((line) => line.length))).toBeLessThanOrEqual(80);

@@ -1,6 +1,5 @@
 /**
- * Formats a story (the report of a failed run) as text, and turns it into a space-time diagram for `drawSpaceTimeText`
- * and `drawSpaceTimeSvg`.
+ * Formats a story (the report of a failed run) as text, and turns it into a space-time diagram for `drawSpaceTimeText`.
  */
 
 import { formatMilliseconds, toPrintable, wrap } from '../../checkers/drawing/describe.ts';
