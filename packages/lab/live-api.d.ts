@@ -8,8 +8,6 @@ export interface LiveState {
   readonly cuts: readonly (readonly [from: number, to: number])[];
   /** How many voters must agree on a write. */
   readonly quorum: number;
-  /** False if the members are too old to tell the quorum, so that `quorum` is only the least that it can be. */
-  readonly isQuorumKnown: boolean;
   /** Whether an address of a member now leads to another cluster. That member is shown as unreachable. */
   readonly isOtherClusterAnswering: boolean;
   /** The actions that the server permits: `cut` for cutting links, and `stop` for stopping members. */

@@ -520,15 +520,6 @@ describe('a save that overlaps another', () => {
     expect(write).toHaveBeenCalledTimes(2);
   });
 
-  test('passes on the assignments of the fields that it leaves alone, for processes that merge', async () => {
-    const store = await createStore({ user: { id: 1 }, cart: { gifts: {} } });
-    const readSave = async () => (await registers.read('sess:a/saved')).entry.json();
-    const assignments = { '"user"': 1, '"cart""gifts"': 2 };
-    await registers.write('sess:a/saved', JSON.stringify({ ...(await readSave()), assignments }));
-    await call(Object.assign(await load(store), { user: { id: 2 } }), 'save');
-    expect((await readSave()).assignments).toEqual({ '"cart""gifts"': 2 });
-  });
-
   test('renews the lifetime, as does its touch', async () => {
     const store = await createStore({});
     pass(5);

@@ -13,8 +13,8 @@ export interface MemberStatus {
   readonly name: string;
   readonly id: number;
   /** The `cluster_id` of etcd's responses, in decimal. */
-  readonly clusterId?: string;
-  /** The cluster's random id. PBFT has none, and the other protocols have it after the first commit. */
+  readonly clusterId: string;
+  /** The cluster's random id, which it has after its first commit. A PBFT cluster of an earlier release has none. */
   readonly clusterInstance?: string;
   readonly role: string;
   readonly term: number;
@@ -50,11 +50,11 @@ export interface MemberStatus {
   readonly catchUp: 'underWay' | 'alone' | 'done';
   /** The state-machine version that the cluster has agreed on. */
   readonly rulesVersion: number;
-  /** The version of Polder that the member runs. The previous release does not tell it. */
-  readonly release?: string;
+  /** The version of Polder that the member runs. */
+  readonly release: string;
   readonly members: readonly ConfiguredMember[];
-  /** How many of the voters in `members` must agree on a write. The previous release does not tell it. */
-  readonly quorum?: number;
+  /** How many of the voters in `members` must agree on a write. */
+  readonly quorum: number;
   readonly configuration: {
     readonly index: number;
     /** Whether a change of voters is in progress. */

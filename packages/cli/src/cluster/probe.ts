@@ -66,8 +66,6 @@ export interface Voters {
   readonly names: ReadonlySet<string>;
   /** How many of them must agree on a write. */
   readonly quorum: number;
-  /** False if no member tells the quorum. It is then a majority, which is too few under PBFT. */
-  readonly isQuorumKnown: boolean;
 }
 
 /** Returns the voters of the newest configuration that any member knows. */
@@ -75,9 +73,7 @@ export function findVoters(statuses: Statuses): Voters {
   const members = statuses.filter((status) => status !== null).filter(isMember);
   const [newest] = members.toSorted((a, b) => b.configuration.index - a.configuration.index);
   const names = new Set((newest?.members ?? []).filter(({ isLearner }) => !isLearner).map(({ name }) => name));
-  const { quorum } =
-    members.find((each) => each.configuration.index === newest?.configuration.index && each.quorum) ?? {};
-  return { names, quorum: quorum ?? Math.floor(names.size / 2) + 1, isQuorumKnown: quorum !== undefined };
+  return { names, quorum: newest?.quorum ?? 1 };
 }
 
 function hasQuorumResponded(statuses: Statuses): boolean {

@@ -3,13 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { BYZANTINE_FAULTS, type ByzantineFault } from '@polder/core/internal';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { applyPlan, heal, type LinkPlan, parseGroup, planBrokenLink, planPartition } from '../commands/links.ts';
-import {
-  collectStatus,
-  explainMissingLeader,
-  explainUnknownQuorum,
-  formatStatusJson,
-  formatStatusTable,
-} from '../commands/status.ts';
+import { collectStatus, explainMissingLeader, formatStatusJson, formatStatusTable } from '../commands/status.ts';
 import { CommandError, ExitCode, usageError } from '../exit-code.ts';
 import { integerParser } from '../integer-flag.ts';
 import { polderCommand } from '../shell-command.ts';
@@ -49,9 +43,9 @@ export function addStatus(program: Command, terminal: Terminal): void {
     .addHelpText('after', STATES_HELP)
     .action(async (options: ClusterFlags & { json?: boolean }) => {
       const cluster = locateCluster(options);
-      const { rows, voters, timeoutReason } = await collectStatus(cluster);
+      const { rows, timeoutReason } = await collectStatus(cluster);
       terminal.data(options.json ? formatStatusJson(rows) : formatStatusTable(rows));
-      const explanation = explainMissingLeader(rows) ?? explainUnknownQuorum(rows, voters);
+      const explanation = explainMissingLeader(rows);
       if (explanation !== null) terminal.progress(explanation);
       if (rows.every((row) => row.state === 'failed')) throw await unreachableError(cluster, timeoutReason);
     });

@@ -1,23 +1,18 @@
 import { expect, test } from 'vitest';
 import { type MemberStatus, parseStatus } from '../cluster/member-http.ts';
-import {
-  explainMissingLeader,
-  explainUnknownQuorum,
-  formatStatusJson,
-  formatStatusTable,
-  toStatusRow,
-} from './status.ts';
+import { explainMissingLeader, formatStatusJson, formatStatusTable, toStatusRow } from './status.ts';
 
 const memberNames = (count: number): string[] => Array.from({ length: count }, (_, index) => `m${index + 1}`);
 const voters = (count: number, quorum = Math.floor(count / 2) + 1) => ({
   names: new Set(memberNames(count)),
   quorum,
-  isQuorumKnown: true,
 });
 
 const leader: MemberStatus = {
   name: 'm1',
   id: 1,
+  clusterId: '1',
+  quorum: 3,
   role: 'leader',
   term: 3,
   leader: 'm1',
@@ -137,16 +132,6 @@ test('learners do not count toward a majority, and a member waiting to be added 
   expect(toStatusRow(memberEntry('m1', 1), statusWithLearnerPeer, voters(3)).state).toBe('partitioned');
   const joining = { ...learner, name: 'm6', id: 6, peersReachable: [] };
   expect(toStatusRow(memberEntry('m6', 1), joining, voters(5))).toMatchObject({ role: 'joining', state: 'joining' });
-});
-
-test('says that the quorum is unknown only where a healthy member may lack it', () => {
-  const explain = (count: number, isQuorumKnown: boolean) => {
-    const allVoters = { ...voters(count), isQuorumKnown };
-    return explainUnknownQuorum([toStatusRow(memberEntry('m1', 1), leader, allVoters)], allVoters);
-  };
-  // The leader reaches four members.
-  expect(explain(7, false)).toMatch(/The quorum is unknown/);
-  expect([explain(7, true), explain(4, false), explain(9, false)]).toEqual([null, null, null]);
 });
 
 test('explains a missing leader only for a new cluster', () => {

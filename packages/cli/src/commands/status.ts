@@ -127,7 +127,7 @@ export function toStatusRow(
     isDiskStalled: status.isDiskStalled,
     isLogSuspect: status.isLogSuspect,
     rulesVersion: status.rulesVersion,
-    release: status.release ?? null,
+    release: status.release,
   };
 }
 
@@ -138,14 +138,6 @@ export function explainMissingLeader(rows: readonly StatusRow[]): string | null 
     initialMembers.length > 0 && initialMembers.every(({ commit, role }) => commit === 0 && role !== 'leader');
   if (!isNew) return null;
   return 'No leader yet. The first start needs every listed member. Start the missing members.';
-}
-
-/** Returns null unless the state of some member depends on a quorum that no member tells. */
-export function explainUnknownQuorum(rows: readonly StatusRow[], { names, isQuorumKnown }: Voters): string | null {
-  const isInDoubt = ({ state, name, peersReachable }: StatusRow): boolean =>
-    state === 'healthy' && !names.isSubsetOf(new Set([name, ...peersReachable]));
-  if (isQuorumKnown || !rows.some(isInDoubt)) return null;
-  return 'The quorum is unknown, because these members are too old to tell it. "healthy" assumes a majority, but PBFT needs more: try a write.';
 }
 
 export function formatStatusJson(rows: readonly StatusRow[]): string {

@@ -1,32 +1,13 @@
 /** Discovers the members of a cluster of which only some endpoints are known, from the members' own configuration. */
-import { type ClusterIds, INSTANCE_HEADER, OwnCluster } from '@polder/client/internal/own-cluster';
-import { createMemberClient } from '../../cluster/clients.ts';
+import { type ClusterIds, OwnCluster } from '@polder/client/internal/own-cluster';
 import type { LocatedCluster } from '../../cluster/locate.ts';
 import { type ConfiguredMember, fetchStatus, isMember, type MemberStatus } from '../../cluster/member-http.ts';
 
 /** On a busy machine, even healthy members respond slowly. */
 const STATUS_TIMEOUT_MS = 2_000;
 
-/** The previous release tells its cluster's ids only in etcd's responses, and the name's id only without logins. */
-async function fetchStatusWithIds(url: string, signal: AbortSignal): Promise<MemberStatus | null> {
-  const status = await fetchStatus(url, signal);
-  if (status === null || status.clusterId !== undefined || !isMember(status)) return status;
-  try {
-    const response = await createMemberClient(url).fetch('/v3/maintenance/status', {
-      json: '{}',
-      signal,
-      asUser: false,
-    });
-    const { header } = (await response.json()) as { readonly header?: { readonly cluster_id: string } };
-    const clusterInstance = response.headers.get(INSTANCE_HEADER);
-    return { ...status, clusterId: header?.cluster_id ?? '0', ...(clusterInstance !== null && { clusterInstance }) };
-  } catch {
-    return null;
-  }
-}
-
 export class MemberDiscovery {
-  readonly #fetchStatus: typeof fetchStatusWithIds;
+  readonly #fetchStatus: typeof fetchStatus;
   /** Another cluster may take the ports. As for a client, the one that has answered first stays the right one. */
   readonly #cluster = new OwnCluster();
   /** The URLs at which another cluster responded last. */
@@ -38,7 +19,7 @@ export class MemberDiscovery {
   /** The advertised URLs at which the expected member responded last. */
   readonly #verifiedUrls = new Set<string>();
 
-  constructor(fetchMemberStatus = fetchStatusWithIds) {
+  constructor(fetchMemberStatus = fetchStatus) {
     this.#fetchStatus = fetchMemberStatus;
   }
 

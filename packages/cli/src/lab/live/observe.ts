@@ -9,7 +9,6 @@ export interface Observation {
   readonly members: readonly LiveMember[];
   readonly cuts: LiveState['cuts'];
   readonly quorum: number;
-  readonly isQuorumKnown: boolean;
 }
 
 /** `statuses` is in the order of `members`, with null for no response. `lastStatuses` is keyed by URL. */
@@ -27,7 +26,6 @@ export function buildObservation(
   const leaderUrl = members[terms.indexOf(Math.max(0, ...terms))]?.url ?? '';
   return {
     quorum: voters.quorum,
-    isQuorumKnown: voters.isQuorumKnown,
     cuts: findCuts(statuses, memberNumberOf),
     members: members.map(({ url, pid }, i) => {
       const status = statuses[i] ?? null;

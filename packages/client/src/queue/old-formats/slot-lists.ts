@@ -1,7 +1,7 @@
 /**
  * Replaces a group's list of named slots (see `old-keys.ts`) by today's count. Until then the group admits no job.
  *
- * A worker of 0.8.0 releases a named slot only in the list, so the list must stay while a holder is claimed (Q6 in
+ * A claim that a worker of 0.8.0 has left behind names its slot, so the list must stay until that job is rescued (Q6 in
  * ../SPEC.md). The holders that wait are rewritten together with the list.
  */
 

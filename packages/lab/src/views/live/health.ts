@@ -58,8 +58,6 @@ export function describeHealth(state: LiveState, scene: Scene): Caption {
     members.length === 1
       ? 'The only member is up.'
       : `All ${NUMBER_WORDS[members.length] ?? members.length} members are up.`;
-  if (!state.isQuorumKnown)
-    return { headline: [`${allUpText} `, leader.id, ' leads.'], detail: describeProgress(state, leader) };
   return {
     headline: [`${allUpText} `, leader.id, ` leads, and every write reaches ${nameQuorum(state)}.`],
     detail: describeProgress(state, leader),
@@ -76,10 +74,7 @@ function describeLeaderless(state: LiveState, scene: Scene, running: readonly Sc
   if (voterCount < quorum) {
     const noun = state.members.every(({ isVoter }) => isVoter) ? 'member' : 'voter';
     const answering = `${voterCount} ${voterCount === 1 ? `${noun} answers` : `${noun}s answer`}`;
-    return {
-      headline,
-      detail: [`${answering}, and a decision needs ${state.isQuorumKnown ? '' : 'at least '}${quorum}.`],
-    };
+    return { headline, detail: [`${answering}, and a decision needs ${quorum}.`] };
   }
   const mayElect = running.some(({ id, reachableIds }) => {
     const reached = running.filter((other) => reachableIds.includes(other.id));
@@ -88,7 +83,7 @@ function describeLeaderless(state: LiveState, scene: Scene, running: readonly Sc
   if (!mayElect) return { headline, detail: [`No voter reaches ${nameQuorum(state)}.`] };
   return {
     headline: lastLeader === undefined ? ['Nobody leads at the moment.'] : [...noWrites, ' at the moment.'],
-    detail: state.isQuorumKnown ? ['The others notice within seconds, and elect a leader.'] : [],
+    detail: ['The others notice within seconds, and elect a leader.'],
   };
 }
 
@@ -107,7 +102,6 @@ function noSpaceReason({ members }: LiveState, index: number): string {
 
 /** `reached` are the members that answer both the leader and this page. */
 function describeTolerance(state: LiveState, reached: readonly SceneMember[]): string {
-  if (!state.isQuorumKnown) return 'These members are too old to tell how many of them a write needs.';
   const spareCount = countVoters(state, reached) - state.quorum;
   if (spareCount < 0) return 'Too few voters answer this page to tell whether writes succeed.';
   const writes = `Writes still reach ${nameQuorum(state)}`;

@@ -41,7 +41,6 @@ function createState(
     members,
     cuts: [],
     quorum: 3,
-    isQuorumKnown: true,
     isOtherClusterAnswering: false,
     may: { cut: false, stop: false },
     load: null,
@@ -85,12 +84,6 @@ describe('the health summary', () => {
       /^Writes still reach a majority\. Some links are broken, so the next failure may stop them\.$/,
     ],
     ['a link is relayed', createState({ 1: { relayed: [2] } }), /^All five/, /^1 does not reach 2 directly\.$/],
-    [
-      'the members do not tell their quorum',
-      createState({ 5: UNREACHABLE }, { isQuorumKnown: false }),
-      /^5 does not answer\. 3 leads\.$/,
-      /^These members are too old to tell/,
-    ],
     [
       'two members are unreachable',
       createState({ 4: UNREACHABLE, 5: UNREACHABLE }),
