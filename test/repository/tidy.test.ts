@@ -48,6 +48,22 @@ describe('the source tree', () => {
     expect(others.filter((path) => releaseNumber.test(readUnmarked(path)))).toEqual([]);
   });
 
+  test('no branch for a rolling upgrade outlives the version in its mark', () => {
+    const { version } = JSON.parse(readRepoFile('package.json'));
+    const isReached = (mark: string) => mark.localeCompare(version, 'en', { numeric: true }) <= 0;
+    const hasExpired = (path: string) =>
+      [...readRepoFile(path).matchAll(/\/\/ Until (\d+\.\d+): /g)].some(([, mark]) => isReached(mark));
+    expect(packageSources.filter(hasExpired)).toEqual([]);
+  });
+
+  test('no source says "the previous release" without naming it', () => {
+    expect(packageSources.filter((path) => /the previous release/i.test(readRepoFile(path)))).toEqual([]);
+  });
+
+  test("a package's src holds no test support", () => {
+    expect(packageSources.filter((path) => /\.(test-support|fixture)\./.test(path))).toEqual([]);
+  });
+
   test('no test uses .skip, .todo or .only', () => {
     const skipOrOnly = /\b(?:test|it|describe)\.(?:only|skip|todo)\(/;
     expect(

@@ -66,7 +66,7 @@ export class LegacyDatabase {
   /** The connection for reads. Throws `StateDiverged` if this database differs from the leader's. */
   get reader(): Reader {
     if (!this.hasDiverged) return this.#reader;
-    const problem = "This member's database differs from the leader's, because of a bug in the previous release";
+    const problem = "This member's database differs from the leader's, because of a bug in the release that wrote it";
     throw new PolderError('StateDiverged', `${problem}. Finish upgrading all members; the database is then replaced.`);
   }
 
