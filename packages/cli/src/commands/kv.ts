@@ -1,11 +1,11 @@
 /** `polder get`, `put`, `del`, `txn`, `compact` and `member list`, through the etcd API. */
 import type * as rpc from '@polder/client/internal/generated/etcdserverpb/rpc';
+import { prefixEnd } from '@polder/client/internal/operations';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { callCluster } from '../kv/call-cluster.ts';
 import { parseCompare, parseOperation } from '../kv/txn-parser.ts';
 import { formatLeaseId } from '../lease/lease-id.ts';
-import { prefixEnd } from '../prefix-end.ts';
 import { isRegister } from '../registers/call.ts';
 import { shellQuote } from '../shell-command.ts';
 import { formatTable, type Terminal } from '../terminal.ts';

@@ -1,4 +1,5 @@
 /** Converts the keys, values and ranges of the embedded API to etcd's requests. */
+import { prefixEnd } from '@polder/client/internal/operations';
 import { utf8 } from '@polder/core/internal';
 import type {
   Compare,
@@ -121,16 +122,4 @@ function normalize<T extends Compare | KvRequest>(input: Loose<T>): T {
     return [name, BYTE_FIELDS.has(name) ? toBytes(value as Bytes) : value];
   });
   return Object.fromEntries(fields) as T;
-}
-
-/** Returns the lowest key above all keys with this prefix. */
-function prefixEnd(prefix: Uint8Array): Uint8Array {
-  for (let index = prefix.length - 1; index >= 0; index--) {
-    const byte = prefix[index] as number;
-    if (byte === 0xff) continue;
-    const end = prefix.slice(0, index + 1);
-    end[index] = byte + 1;
-    return end;
-  }
-  return ZERO_BYTE;
 }

@@ -1,8 +1,8 @@
 /** Reads keys, values and leases in pages, because a store can be larger than the browser's memory. */
 import { ClientError } from '@polder/client';
 import { type EtcdClient, type EtcdResponse } from '@polder/client/etcd';
+import { prefixEnd } from '@polder/client/internal/operations';
 import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
-import { prefixEnd } from '../../prefix-end.ts';
 import { formatKey } from './key-text.ts';
 
 const ROWS_PER_PAGE = 40;
