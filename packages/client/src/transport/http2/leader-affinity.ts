@@ -21,8 +21,8 @@ const CHECK_MS = 10_000;
 const FIRST_PAUSE_MS = 30_000;
 const STATUS_TIMEOUT_MS = 1_000;
 const ROUND_TRIP_SAMPLES = 5;
-/** Round trips that differ by less than this count as the same distance. */
-const SAME_DISTANCE_MS = 0.5;
+/** Round trips that differ by at most this count as the same distance, because a busy leader answers a little later. */
+const SAME_DISTANCE_MS = 1;
 
 export interface LeaderAffinityOptions {
   readonly clock: Clock;
