@@ -33,7 +33,8 @@ export class Auditor {
     this.#simulation = simulation;
     this.#model = model;
     this.#safety = safety;
-    this.#maxAckDelayMs = MAX_ACK_DELAY_MS + simulation.delayMs(8);
+    // As in Q8. The ack waits for the round in flight, and each round may read the index, dead letters and payloads.
+    this.#maxAckDelayMs = MAX_ACK_DELAY_MS + simulation.delayMs(12);
   }
 
   /**
