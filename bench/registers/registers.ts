@@ -84,6 +84,11 @@ export async function benchRegisters(
   const rows: RegisterRow[] = [];
   for (const callers of plan.callers) {
     progress(`measuring ${subjects.length} request types in alternating rounds, callers: ${callers}`);
+    // Otherwise the first request type would pay for the change of load.
+    await measureAlternating(
+      subjects.map(({ createMeasure }) => createMeasure(callers)),
+      { rounds: 1, sliceMs: 300 },
+    );
     const readRepairs = new ReadRepairCounter(generators.polder.cluster);
     const measures = subjects.map(({ operation, createMeasure }) =>
       operation === 'strong read' ? readRepairs.wrap(createMeasure(callers)) : createMeasure(callers),
