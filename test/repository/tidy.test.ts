@@ -132,6 +132,8 @@ describe.each(Object.entries(LAYERS))('the folders of %s', (name, layers) => {
   test('import only from layers below their own', () => {
     const upwardImports = productionFiles.flatMap((path) =>
       [...readRepoFile(path).matchAll(/^(?:import|export|\}) [^;]*?from '(\.[^']+)';$/gm)]
+        // A fake for users' tests has the type of what it replaces.
+        .filter(([statement]) => topFolder(path) !== 'testing' || !statement.startsWith('import type'))
         .map((match) => posix.join(posix.dirname(path), match[1] ?? ''))
         .filter((target) => !target.includes('/generated/') && topFolder(target) !== topFolder(path))
         .filter((target) => findLayer(target) <= findLayer(path))

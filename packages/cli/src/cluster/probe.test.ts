@@ -15,7 +15,8 @@ async function probe(goal: typeof UNTIL_QUORUM, voterCount: number, delaysMs: re
     new Promise<MemberStatus | null>((resolve) => {
       const index = Number(url);
       const role = index === 0 ? 'leader' : 'follower';
-      const status = { ...configured[index], role, term: 1, members: configured, configuration: { index: 1 } };
+      const quorum = Math.floor(voterCount / 2) + 1;
+      const status = { ...configured[index], role, term: 1, quorum, members: configured, configuration: { index: 1 } };
       if (delaysMs[index] === DEAD) return resolve(null);
       setTimeout(() => resolve(status as unknown as MemberStatus), delaysMs[index]);
       signal.addEventListener('abort', () => resolve(null));

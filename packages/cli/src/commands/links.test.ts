@@ -1,5 +1,5 @@
+import { prefixEnd } from '@polder/client/internal/operations';
 import { expect, test } from 'vitest';
-import { prefixEnd } from '../prefix-end.ts';
 import { parseGroup, planPartition } from './links.ts';
 
 test('a partition blocks all links between the groups, at both ends, and none within a group', () => {

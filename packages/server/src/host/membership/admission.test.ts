@@ -199,13 +199,13 @@ describe('the admission of a peer', () => {
   });
 });
 
-it('rejects a greeting that lacks any field but the two newest, and accepts the next', () => {
+it('rejects a greeting that lacks any field but the newest, and accepts the next', () => {
   const greeting = createGreeting('store', 1);
-  for (let length = 0; length < greeting.length - 2; length++)
+  for (let length = 0; length < greeting.length - 1; length++)
     expect(admission.checkHandshake(hello(), greeting.subarray(0, length))).toMatchObject({ code: 'VersionMismatch' });
   admission.checkHandshake(hello(), null);
-  admission.filterFrame(2, CHANNELS.greetings, greeting.subarray(0, -3));
-  expect([exchangeFrames(), disconnectedPeers]).toEqual([[false, false], [2]]);
   admission.filterFrame(2, CHANNELS.greetings, greeting.subarray(0, -2));
+  expect([exchangeFrames(), disconnectedPeers]).toEqual([[false, false], [2]]);
+  admission.filterFrame(2, CHANNELS.greetings, greeting.subarray(0, -1));
   expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 1]);
 });
