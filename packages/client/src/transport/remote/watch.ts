@@ -21,6 +21,8 @@ import { classifyOrRethrow, watchCancelError } from './failure.ts';
 import { type MessageCodecs, revisionOf, revisionRequest } from './wire.ts';
 
 const REVISION_READ_TIMEOUT_MS = 5_000;
+/** A watch that could not follow its client to another member stays this long, because each try holds up its changes. */
+const MOVE_PAUSE_MS = 10_000;
 const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 1_000 };
 /** The interval of a timer that never fires. It keeps the process alive while the watch is open. */
 const NEVER_MS = 2 ** 31 - 1;
@@ -93,6 +95,7 @@ class Watch {
   #isStartVerified: boolean;
   /** Number of authentication and permission errors since the last response. */
   #authFailures = 0;
+  #nextMoveMs = 0;
 
   constructor(parameters: WatchParameters, stopSignal: AbortSignal) {
     this.#parameters = parameters;
@@ -171,15 +174,33 @@ class Watch {
       // events that are still to come.
       if (response.events.length === 0) this.#nextRevision = Math.max(this.#nextRevision, revisionOf(response) + 1);
       else yield* this.#emitChanges(response.events);
-      const successor = connection.isReplaced && this.#parameters.streamConnections.usableConnection;
-      if (!successor) continue;
-      // This stream stays open until its successor works, because a compaction may have removed the watch's revision.
-      try {
-        return yield* this.#changesFrom(successor, undefined, () => void responses.return());
-      } catch {
-        // The loop goes on with this stream. If that has ended, the watch is opened again and meets any lasting error.
-      }
+      if (connection.isReplaced && (yield* this.#moveFrom(responses))) return;
     }
+  }
+
+  /**
+   * Continues on the client's current connection, and returns whether `responses` has been closed. That stream stays
+   * open until its successor works, because a compaction may have removed the watch's revision.
+   */
+  async *#moveFrom(responses: AsyncGenerator<Uint8Array, void, void>): AsyncGenerator<Change, boolean, void> {
+    const { clock, openings, streamConnections } = this.#parameters;
+    const successor = streamConnections.usableConnection;
+    if (successor === null || clock.monotonicMs() < this.#nextMoveMs) return false;
+    this.#nextMoveMs = clock.monotonicMs() + MOVE_PAUSE_MS;
+    const endTurn = await openings?.take(this.#stopSignal);
+    let hasMoved = false;
+    const onProgress = (): void => {
+      if (!hasMoved) void responses.return();
+      hasMoved = true;
+    };
+    try {
+      yield* this.#changesFrom(successor, endTurn, onProgress);
+    } catch (error) {
+      if (hasMoved) throw error;
+    } finally {
+      endTurn?.();
+    }
+    return hasMoved;
   }
 
   /** Yields the events of a response. The events of a revision are never split across responses. */
