@@ -120,7 +120,8 @@ export class ModelFlow implements TraceSubject {
       this.log(`${describe(current)} in round ${round}`);
     } else if (first.action !== action || !isDeepStrictEqual(first.outcome, outcome)) {
       // A dead letter leaves out a step's failure that no call has followed, even if the handler has caught it (Q20).
-      const isUnanswered = first.outcome?.code === 'StepFailed' && observations.slice(index).every((each) => each.outcome);
+      const isUnanswered =
+        first.outcome?.code === 'StepFailed' && observations.slice(index).every((each) => each.outcome);
       if (isUnanswered && this.mayHaveFailed) {
         observations.splice(index, 1);
         return this.observe(round, index, action, outcome);
