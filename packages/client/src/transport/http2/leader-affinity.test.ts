@@ -1,9 +1,10 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { VirtualClock } from '../../../test/virtual-clock.ts';
 import { StatusResponse } from '../../generated/etcdserverpb/rpc.ts';
+import { GrpcClient } from '../../grpc/client.ts';
 import { type Endpoint, Endpoints } from './endpoints.ts';
 import { LeaderAffinity } from './leader-affinity.ts';
-import type { Traffic } from './member-connection.ts';
+import { MemberConnection, type Traffic } from './member-connection.ts';
 
 const MEMBERS = ['a:1', 'b:1', 'c:1'];
 const WRITES: Traffic[] = ['serialWrite'];
@@ -107,4 +108,16 @@ test('a client that has left a slow member does not look for the leader for ten 
   expect(world.moves).toEqual([]);
   await run(2);
   expect(world.moves).toEqual(['b:1']);
+});
+
+test('a connection reports reads and writes of keys as traffic, and no renewal of a lease', async () => {
+  const grpc = { call: async () => new Uint8Array(), unref: () => undefined, callsInProgress: 0 };
+  using _ = vi.spyOn(GrpcClient, 'connect').mockResolvedValue(grpc as never);
+  const { all, cluster } = new Endpoints(['a:1'], false, () => 0);
+  const onTraffic = vi.fn();
+  const options = { endpoint: all[0] as Endpoint, cluster, tls: undefined, user: undefined, onUnhealthy: vi.fn() };
+  const connection = await MemberConnection.open({ ...options, onTraffic });
+  for (const method of ['Lease/LeaseKeepAlive', 'KV/Put', 'KV/Range'])
+    await connection.call(`/etcdserverpb.${method}`, new Uint8Array(), { timeoutMs: 1_000 }, method === 'KV/Range');
+  expect(onTraffic.mock.calls).toEqual([['serialWrite'], ['read']]);
 });

@@ -33,7 +33,7 @@ const FIRST_KEY = new Uint8Array([0]);
 /** A write that begins beside at most this many other calls is serial. A worker's ack may overlap its program's add. */
 const MAX_CALLS_BESIDE_SERIAL_WRITE = 2;
 
-/** A call that begins, or a response that arrives on a stream. */
+/** A read or write of keys that begins, or a response that arrives on a stream. */
 export type Traffic = 'serialWrite' | 'concurrentWrite' | 'read' | 'streamed';
 
 type Metadata = Readonly<Record<string, string>>;
@@ -171,7 +171,9 @@ export class MemberConnection {
     const login = this.#getAuthMetadata();
     const metadata = extraMetadata === undefined ? await login : { ...extraMetadata, ...(await login) };
     const isSerial = this.#grpc.callsInProgress <= MAX_CALLS_BESIDE_SERIAL_WRITE;
-    this.#options.onTraffic?.(isRead ? 'read' : isSerial ? 'serialWrite' : 'concurrentWrite');
+    // Leases are renewed in the background, also by a client that does nothing else.
+    if (method.startsWith('/etcdserverpb.KV/'))
+      this.#options.onTraffic?.(isRead ? 'read' : isSerial ? 'serialWrite' : 'concurrentWrite');
     const attemptController = new LinkedController(signal);
     let unhealthyReason: string | null = null;
     let isAnswered = false;
