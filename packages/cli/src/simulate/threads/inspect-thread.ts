@@ -29,8 +29,8 @@ interface Frame {
 
 /** Polder's and Node's files. Any other file on the stack belongs to the user. */
 const INTERNAL_FILES = /^$|^node:|\/(?:@polder|packages)\/(?:core|testing|cli)\/(?:dist|src)\//;
-/** Polder's checkers may run for a long time, but they always terminate, so they never count as a hang. */
-const CHECKER_FILES = /\/core\/(?:dist|src)\/verification\/checkers\//;
+/** Polder's checkers may run for a long time, but they always terminate, so they never count as a hang. In core's bundle, they are in the chunks `check` and `checkers`. */
+const CHECKER_FILES = /\/core\/(?:dist|src)\/(?:verification\/checkers\/|bundle\/check(?:ers)?-)/;
 const GLOBAL_SIMULATION = callExpression(findGlobalSimulation);
 
 /**
