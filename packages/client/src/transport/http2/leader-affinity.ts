@@ -2,12 +2,12 @@
  * Moves a client that writes one call after another to the leader, where each write saves two hops. Other clients stay,
  * so that reads, watches and concurrent calls still spread over the members.
  */
-import { StatusRequest, StatusResponse } from '../../generated/etcdserverpb/rpc.ts';
 import type { Clock } from '../../support/clock.ts';
 import { RECHECK_MS } from './call-history.ts';
 import type { Endpoint, Endpoints } from './endpoints.ts';
 import type { Failover } from './failover.ts';
 import type { MemberConnection, Traffic } from './member-connection.ts';
+import { isLeaderStatus, queryStatus } from './members.ts';
 
 /** What each kind of traffic adds to the balance. A worker gets about one watch response for each of its own writes. */
 const WEIGHTS: Readonly<Record<Traffic, number>> = { serialWrite: 1, concurrentWrite: -1, read: -1, streamed: -0.25 };
@@ -97,9 +97,5 @@ export class LeaderAffinity {
 }
 
 async function isLeader(connection: MemberConnection): Promise<boolean> {
-  const request = StatusRequest.encode({}).finish();
-  const limits = { timeoutMs: STATUS_TIMEOUT_MS };
-  const response = await connection.call('/etcdserverpb.Maintenance/Status', request, limits, true);
-  const { header, leader } = StatusResponse.decode(response);
-  return header?.memberId === leader;
+  return isLeaderStatus(await queryStatus(connection, { timeoutMs: STATUS_TIMEOUT_MS }));
 }

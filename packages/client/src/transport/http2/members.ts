@@ -15,7 +15,7 @@ import { checkOptions } from '../../support/options.ts';
 import { makePrintable } from '../../support/printing.ts';
 import { abortError, type RequestSender } from '../remote/calls.ts';
 import type { Failover } from './failover.ts';
-import type { MemberConnection } from './member-connection.ts';
+import type { MemberCallOptions, MemberConnection } from './member-connection.ts';
 
 const STATUS_TIMEOUT_MS = 2_000;
 
@@ -39,12 +39,9 @@ export async function fetchMemberStatuses(
   const { timeout, signal } = options;
   const timeoutMs = timeout === undefined ? null : toTimeoutMs(timeout, 'The option timeout');
   const statuses = await withDeadline({ clock: systemClock }, { signal, timeoutMs }, (deadline) => {
-    const request = StatusRequest.encode({}).finish();
     // A request needs its own time limit only if there is no deadline to end it.
     const limits = { timeoutMs: timeoutMs === null ? STATUS_TIMEOUT_MS : MAX_TIMER_MS, signal: deadline };
-    const query = async (connection: MemberConnection) =>
-      StatusResponse.decode(await connection.call('/etcdserverpb.Maintenance/Status', request, limits, true));
-    const outcomes = deadline.aborted ? [] : failover.queryEachMember(query);
+    const outcomes = deadline.aborted ? [] : failover.queryEachMember((connection) => queryStatus(connection, limits));
     return Promise.all(
       outcomes.map(([endpoint, outcome]) =>
         // A connection attempt cannot be aborted, but it has a time limit of its own.
@@ -59,16 +56,23 @@ export async function fetchMemberStatuses(
   return statuses;
 }
 
+export async function queryStatus(connection: MemberConnection, limits: MemberCallOptions): Promise<StatusResponse> {
+  const request = StatusRequest.encode({}).finish();
+  return StatusResponse.decode(await connection.call('/etcdserverpb.Maintenance/Status', request, limits, true));
+}
+
+export function isLeaderStatus({ header, leader }: StatusResponse): boolean {
+  return leader !== 0n && header?.memberId === leader;
+}
+
 function toStatus(endpoint: string, response: StatusResponse | ClientError): MemberStatus {
   if (response instanceof ClientError) return { endpoint, problem: response.message };
-  const { header, version, leader, dbSize, isLearner } = response;
-  const id = header?.memberId ?? 0n;
-  const isLeader = leader !== 0n && id === leader;
+  const { header, version, dbSize, isLearner } = response;
   return makePrintable({
     endpoint,
-    id,
+    id: header?.memberId ?? 0n,
     version,
-    isLeader,
+    isLeader: isLeaderStatus(response),
     isLearner,
     storedBytes: Number(dbSize),
     revision: Number(header?.revision),
