@@ -4,12 +4,9 @@ import type { Cluster } from './cluster.ts';
 import type { Slice } from './load.ts';
 
 /** Returns the leader's address if the cluster has no other member. */
-export async function findFollowerAddress({ members }: Cluster): Promise<string> {
-  const { connect } = await importClient();
-  await using store = await connect(members.map(({ address }) => address));
-  const statuses = await store.status();
-  const chosen = statuses.find((status) => 'isLeader' in status && !status.isLeader) ?? statuses[0];
-  return chosen?.endpoint ?? '';
+export async function findFollowerAddress(cluster: Cluster): Promise<string> {
+  const leader = await cluster.leader();
+  return (cluster.members.find((member) => member !== leader) ?? leader).address;
 }
 
 /** Returns a function that puts values for the given time. The client is that of `checkout`, or of this checkout. */
