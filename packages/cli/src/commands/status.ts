@@ -67,7 +67,7 @@ export async function collectStatus(cluster: LocatedCluster) {
   const rows = cluster.members.map((member, index) =>
     toStatusRow(member, responses[index] ?? null, voters, refusals.get(member.url)),
   );
-  return { rows, voters, timeoutReason };
+  return { rows, timeoutReason };
 }
 
 export function toStatusRow(

@@ -67,17 +67,13 @@ function drawArrow(
 
 export interface ChartSvgOptions {
   readonly title: string;
-  /** The formatted time of each row. */
-  readonly times?: readonly string[];
   /** Lines below the picture. */
   readonly notes?: readonly string[];
-  /** Prefix for element IDs. For example, if it is `operation`, the link `#operation-4` targets the mark with ID 4. */
-  readonly idPrefix?: string;
 }
 
 const ROW_PX = 22;
 const TOP_PX = 56;
-const TIME_COLUMN_PX = 84;
+const LEFT_PX = 8;
 const MIN_LANE_PX = 56;
 const CHARACTER_PX = 7.3;
 const MAX_LABEL_LENGTH = 120;
@@ -100,14 +96,13 @@ const STYLE = `.chart{--paper:#fff;--ink:#16242e;--soft:#566773;--line:#c3cdd3;-
 .chart .bad .label,.chart :target .label{font-weight:700}.chart .mark{scroll-margin:40vh}`;
 
 /** Returns a self-contained SVG. Labels are drawn beside the lanes, and each mark's `text` becomes a tooltip. */
-export function drawChartSvg(chart: Chart, { title, times = [], notes = [], idPrefix }: ChartSvgOptions): string {
+export function drawChartSvg(chart: Chart, { title, notes = [] }: ChartSvgOptions): string {
   const { lanes, marks, length } = chart;
   const names = lanes.map(({ name }) => truncate(name, MAX_NAME_LENGTH));
   const labels = marks.map(({ label }) => truncate(label, MAX_LABEL_LENGTH));
   const lanePx = Math.max(MIN_LANE_PX, estimateMaxWidthPx(names) + 16);
-  const leftPx = times.length === 0 ? 8 : TIME_COLUMN_PX;
-  const laneX = (lane: number): number => leftPx + lane * lanePx + (lanePx >> 1);
-  const labelPx = leftPx + lanes.length * lanePx + 8;
+  const laneX = (lane: number): number => LEFT_PX + lane * lanePx + (lanePx >> 1);
+  const labelPx = LEFT_PX + lanes.length * lanePx + 8;
   const width = Math.max(labelPx + estimateMaxWidthPx(labels), estimateMaxWidthPx(notes) + 16) + 16;
   const height = rowY(length + notes.length) + 12;
   const parts = [
@@ -118,16 +113,14 @@ export function drawChartSvg(chart: Chart, { title, times = [], notes = [], idPr
     ),
     ...chart.bars.map((bar) => barSvg(bar, laneX(bar.lane), marks[bar.from] as ChartMark)),
     ...chart.arrows.map((arrow) => arrowSvg(arrow, laneX(arrow.lane), laneX(arrow.toLane))),
-    ...times.flatMap((time, row) => (time === times[row - 1] ? [] : textSvg('time', leftPx - 8, rowY(row), time))),
     ...marks.flatMap((mark, i) => {
       if (mark.x < 0) return [];
       const [centerPx, y, label = ''] = [laneX(mark.lane), rowY(mark.x), labels[i]];
-      const id = idPrefix === undefined || mark.id < 0 ? '' : ` id="${idPrefix}-${mark.id}"`;
       const labelSvg =
         label === ''
           ? ''
           : `<path class="guide" d="M${centerPx} ${y}H${labelPx - 6}"/>${textSvg('label', labelPx, y, label)}`;
-      return `<g${id} class="mark ${mark.tone}"><title>${escapeMarkup(mark.text)}</title>${labelSvg}<circle cx="${centerPx}" cy="${y}" r="4"/></g>`;
+      return `<g class="mark ${mark.tone}"><title>${escapeMarkup(mark.text)}</title>${labelSvg}<circle cx="${centerPx}" cy="${y}" r="4"/></g>`;
     }),
     ...notes.map((note, i) => textSvg('note', 16, rowY(length + 1 + i), note)),
   ];
