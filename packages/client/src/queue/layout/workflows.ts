@@ -89,7 +89,8 @@ export interface ParentLink {
  * know. What it must keep and not receive is therefore an item of the inbox with an empty name.
  */
 export interface StoredWorkflow extends Pick<Workflow, 'origin' | 'keepMs'> {
-  readonly steps: Workflow['history'];
+  /** The history. In a job that has continued, it can begin with `null` (see `encodeWorkflow`). */
+  readonly steps: readonly (HistoryEntry | null)[];
   readonly isUnbegun?: true | undefined;
   readonly waits?: Workflow['waits'] | undefined;
   readonly inbox?: readonly InboxItem[] | undefined;
@@ -150,9 +151,12 @@ export function encodeWorkflow(workflow: Workflow): StoredWorkflow {
   const inbox = workflow.inbox.map((each): InboxItem => (lateNames.has(each.name) ? { name: '', late: each } : each));
   if ((round ?? receipts ?? cancellation ?? lateCallError) !== undefined)
     inbox.push({ name: '', notes: { round, receipts, cancellation, lateCallError } });
+  // Until 0.12: a sender of 0.10.0 gives no id, and looks for a repeat only among this round's entries. `null` makes that
+  // search throw before anything is stored. Nothing else of 0.10.0 that serves the queue reads a guarded job's entries.
+  const steps = round === undefined ? history : [null, ...history];
   return {
     origin,
-    steps: history,
+    steps,
     isUnbegun: hasBegun ? undefined : true,
     waits: waits.length > 0 ? waits : undefined,
     inbox: inbox.length > 0 ? inbox : undefined,
@@ -162,7 +166,8 @@ export function encodeWorkflow(workflow: Workflow): StoredWorkflow {
 }
 
 export function decodeWorkflow(stored: StoredWorkflow, storedLaneSuffix: LaneSuffix): Workflow {
-  const { origin, steps, isUnbegun, waits = [], inbox: items = [], keepMs, join: parent } = stored;
+  const { origin, isUnbegun, waits = [], inbox: items = [], keepMs, join: parent } = stored;
+  const steps = stored.steps.filter((entry) => entry !== null);
   // Old records can have steps although the flag is set.
   const hasBegun = isUnbegun === undefined || steps.length > 0;
   // Whoever stored a wait's entry without a type also gave the lane a suffix. Any other such entry is a step.

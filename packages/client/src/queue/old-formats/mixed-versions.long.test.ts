@@ -329,31 +329,62 @@ describe.runIf(isInHistory(LATEST_RELEASE))('beside processes of 0.10.0 (Q22)', 
     expect(job?.messages?.map(({ value }) => value)).toEqual(expected === 'none' ? ['spring'] : undefined);
   });
 
-  test("an old client's `send` and `retry` keep a job's round, message ids and cancellation", async () => {
+  test.each(['waits for the name again', 'sleeps', 'is dead-lettered'])(
+    'an old sender cannot repeat a message into the next round of a job that %s',
+    async (state) => {
+      const { old, queue, work } = await startVersions();
+      const payments: unknown[] = [];
+      const handler: Handler = async (job) => {
+        if (job.value !== 0 && state === 'sleeps') await job.sleep('period', '20s');
+        if (job.value !== 0 && state === 'is dead-lettered') fail();
+        const payment = await job.receive('payment');
+        await job.step('book', () => payments.push(payment));
+        return job.continue(1);
+      };
+      await old.add(0, KEPT);
+      expect(await old.send('A', 'payment', 5)).toBe(true);
+      await work(queue, handler, { attempts: 1 });
+      await expect(old.send('A', 'payment', 5)).rejects.toThrow();
+      for (let count = 0; count < 2; count++) await work(queue, handler);
+      expect([payments, (await queue.get('A'))?.messages]).toEqual([[5], undefined]);
+    },
+  );
+
+  test("an old client's `send` keeps a job's message ids and cancellation", async () => {
+    const { old, queue, work } = await startVersions();
+    const handler: Handler = async (job) => {
+      await job.step('plan', () => 'pro');
+      return job.sleep('period', '30d').catch(async ({ code }) => [code, await job.receive('address')]);
+    };
+    await queue.add(0, KEPT);
+    await queue.send('A', 'coupon', 'spring', { id: '1' });
+    await work(queue, handler);
+    expect([await queue.cancel('A', UNWIND), await old.send('A', 'address', 'Delft')]).toEqual([true, true]);
+    expect(await queue.send('A', 'coupon', 'spring', { id: '1' })).toBe(true);
+    const messages = [{ name: 'coupon' }, { name: 'address' }];
+    expect(await queue.get('A')).toMatchObject({ isCancelled: true, messages });
+    await work(queue, handler);
+    expect(await queue.result('A', { timeout: '1s' })).toEqual(['Cancelled', 'Delft']);
+  });
+
+  test("an old client's `retry` keeps a job's round, message ids and cancellation", async () => {
     const { old, queue, work, expectGuarded } = await startVersions();
     const charge = vi.fn(() => 'charged').mockImplementationOnce(fail);
     const handler: Handler = async (job) => {
       if (job.value === 0) return job.continue(await job.receive('plan'));
       await job.step('charge', charge);
-      return job
-        .sleep('period', '30d')
-        .catch(async ({ code }) => [code, await job.receive('a'), await job.receive('b')]);
+      return job.sleep('period', '30d').catch(({ code }) => code);
     };
     await queue.add(0, KEPT);
     await queue.send('A', 'plan', 'pro', { id: '1' });
     await work(queue, handler, { attempts: 1 });
     expect([await queue.cancel('A', UNWIND), (await queue.get('A'))?.state]).toEqual([true, 'failed']);
-    expect([await old.send('A', 'a', 1), await old.retry('A'), await old.send('A', 'b', 2)]).toEqual([
-      true,
-      true,
-      true,
-    ]);
-    expect(await queue.send('A', 'plan', 'pro', { id: '1' })).toBe(true);
-    const messages = [{ name: 'a' }, { name: 'b' }];
-    expect(await queue.get('A')).toMatchObject({ value: 'pro', round: 1, isCancelled: true, messages });
+    expect([await old.retry('A'), await queue.send('A', 'plan', 'pro', { id: '1' })]).toEqual([true, true]);
+    const job = await queue.get('A');
+    expect([job?.value, job?.round, job?.isCancelled, job?.messages]).toEqual(['pro', 1, true, undefined]);
     await expectGuarded();
     await work(queue, handler);
-    expect(await queue.result('A', { timeout: '1s' })).toEqual(['Cancelled', 1, 2]);
+    expect(await queue.result('A', { timeout: '1s' })).toBe('Cancelled');
   });
 
   test("an old worker's dead letter keeps the job's message ids, and a cancellation that came while it held the job", async () => {
