@@ -62,7 +62,8 @@ function explainCollapse(sinceOutage: readonly FleetSample[], { retries, budget 
 
 function explainRecovery({ retries, budget, load }: Settings): string {
   if (!retries) return 'Nobody tries again, so the service works off its queue. But each failed call stays failed.';
-  if (budget) return 'The budget allows about one retry per ten calls, and the service works off its queue.';
+  if (budget)
+    return 'Callers first spend the retries that they have saved up. Then the budget allows about one per ten calls, and the service works off its queue.';
   return `New calls take only ${load} of the available ${formatCount(CAPACITY)} a second, which leaves room for the retries.`;
 }
 

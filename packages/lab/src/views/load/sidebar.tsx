@@ -84,7 +84,9 @@ function OutagePanel({ run }: ViewProps): JSX.Element {
           />
           <Switch
             label="Budget"
-            description={retries ? 'At most one retry per ten calls.' : 'Has no effect without retries.'}
+            description={
+              retries ? 'Ten calls earn one retry. A caller saves up three.' : 'Has no effect without retries.'
+            }
             shortcut="B"
             isOn={budget}
             onChange={(isOn) => updateSettings({ budget: isOn })}

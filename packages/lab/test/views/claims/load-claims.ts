@@ -72,8 +72,11 @@ export const OUTAGE_CLAIMS: readonly Claim<OutageFacts>[] = [
     (facts) => getMean(facts, 'retries') === 0 && hasEmptiedQueue(facts),
   ),
   claim('But each failed call stays failed', (facts) => getMean(facts, 'retries') === 0 && hasLateAnswers(facts)),
+  claim('Callers first spend the retries that they have saved up', ({ settings, samples }) =>
+    samples.some(({ retries }) => settings.budget && retries > 0.1 * settings.load),
+  ),
   claim(
-    'The budget allows about one retry per ten calls, and the service works off its queue',
+    'Then the budget allows about one per ten calls, and the service works off its queue',
     (facts) =>
       facts.settings.budget &&
       getMean(facts, 'retries') > 0 &&
