@@ -15,17 +15,24 @@ export interface Caption {
 }
 
 export function buildCaption(snapshot: RegisterSnapshot, lastAction: Action | undefined): Caption {
-  const { versions, readResults, leftSideSize, writeStatus } = snapshot;
+  const { versions, writeValue, writeStatus } = snapshot;
+  if (lastAction?.type === 'write' && writeStatus === 'rejected') return describeRejection(lastAction, snapshot);
+  if (writeStatus !== 'unknown') return describeReplicas(snapshot);
+  // Every majority then has the write, so no strong read can miss it.
+  if (2 * versions.filter(({ value }) => value === writeValue).length > versions.length) {
+    const { headline, detail } = describeReplicas(snapshot);
+    return { headline: 'The writer got no answer, but the write took effect.', detail: `${headline} ${detail}` };
+  }
+  return {
+    headline: 'The writer got no answer, and cannot tell whether the write counts.',
+    detail: 'It may take effect now, later or never.',
+  };
+}
+
+function describeReplicas({ versions, readResults, leftSideSize }: RegisterSnapshot): Caption {
   const { value: newest = '', level: newestLevel } = versions.find(({ isNewest }) => isNewest) ?? {};
   const members = versions.map((_, i) => i + 1);
   const lagging = members.filter((id) => versions[id - 1]?.value !== newest);
-  if (lastAction?.type === 'write' && writeStatus === 'rejected') return describeRejection(lastAction, snapshot);
-  if (writeStatus === 'unknown') {
-    return {
-      headline: 'Nobody can tell yet whether the write counts.',
-      detail: 'It may take effect now, later or never.',
-    };
-  }
   const classify = (level: Level, id: number): ReadOutcome => classifyRead(readResults[level][id - 1], newest);
   const describeReadsAt = (ids: readonly number[]): string => {
     const isStale = (level: Level): boolean => ids.some((id) => classify(level, id) === 'old');

@@ -37,6 +37,8 @@ export interface RegisterSnapshot {
   readonly readResults: Readonly<Record<Level, readonly ReadResult[]>>;
   /** The number of replicas drawn to the left of the network partition, or 0 if there is no partition. */
   readonly leftSideSize: number;
+  /** The value of the last write. */
+  readonly writeValue: string;
   /** The outcome of the last write. */
   readonly writeStatus: 'none' | 'pending' | 'written' | 'rejected' | 'unknown';
 }
@@ -192,6 +194,7 @@ export class RegisterCluster {
     return {
       elapsedUs,
       leftSideSize: this.#state.leftSideSize,
+      writeValue: String(this.#state.writeLevels.length),
       writeStatus: this.#state.writeStatus,
       versions: weak.map(({ tag, value }) => ({
         value: value ?? '',

@@ -25,6 +25,9 @@ const listSide = (facts: Facts, member: number): number[] =>
 /** The view itself writes the value 1, at the strong level. */
 const getWriteLevel = ({ actions }: Facts, value: string): Level =>
   actions.filter((action) => action.type === 'write')[Number(value) - 2]?.level ?? 'strong';
+const getLastValue = ({ actions }: Facts): string => String(actions.filter(({ type }) => type === 'write').length + 1);
+const isLastWriteAtMajority = (facts: Facts): boolean =>
+  2 * facts.ids.filter((id) => getStoredValue(facts, id) === getLastValue(facts)).length > facts.ids.length;
 const isMissedBy = (facts: Facts, level: Level, value: string): boolean =>
   facts.ids.some((id) => ![null, value].includes(getRead(facts, level, id)?.value ?? null));
 
@@ -79,7 +82,7 @@ export const LEVELS_CLAIMS: readonly Claim<Facts>[] = [
   ),
   claim('((?:Weak|Eventual|Causal|Strong).*?) reads ((?:find|answer|are) .*)', (facts, levelNames, outcomes) => {
     const levels = LEVELS.filter((level) => levelNames.toLowerCase().includes(level));
-    const lacking = parseNames(facts.caption.split('.')[0] ?? '');
+    const lacking = parseNames(/[^.]* lacks? /.exec(facts.caption)?.[0] ?? '');
     return outcomes.split(', but ').every((part) => {
       const [, outcome = '', place = ''] = /^(.*) (there|everywhere|at .*)$/.exec(part) ?? [];
       const ids = { there: lacking, everywhere: facts.ids }[place] ?? parseNames(place);
@@ -105,12 +108,16 @@ export const LEVELS_CLAIMS: readonly Claim<Facts>[] = [
       [count, total, needed].join() === [side.length, facts.ids.length, quorumSize].join() && side.length < quorumSize
     );
   }),
-  claim('Nothing was written', (facts) => {
-    const value = String(facts.actions.filter(({ type }) => type === 'write').length + 1);
-    return facts.ids.every((id) => getStoredValue(facts, id) !== value);
-  }),
-  claim('Nobody can tell yet whether the write counts', ({ snapshot }) => snapshot.writeStatus === 'unknown'),
-  claim('It may take effect now, later or never', ({ snapshot }) => snapshot.writeStatus === 'unknown'),
+  claim('Nothing was written', (facts) => facts.ids.every((id) => getStoredValue(facts, id) !== getLastValue(facts))),
+  claim(
+    'The writer got no answer, and cannot tell whether the write counts',
+    ({ snapshot }) => snapshot.writeStatus === 'unknown',
+  ),
+  claim('It may take effect now, later or never', (facts) => !isLastWriteAtMajority(facts)),
+  claim(
+    'The writer got no answer, but the write took effect',
+    (facts) => facts.snapshot.writeStatus === 'unknown' && isLastWriteAtMajority(facts),
+  ),
 ];
 
 export function choosePlan(seed: number, actionCount: number): Plan {
