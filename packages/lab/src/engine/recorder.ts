@@ -58,6 +58,7 @@ type Status = ProtocolTypes['status'] &
   Partial<Pick<MemberState, 'role' | 'term' | 'leader' | 'commitIndex' | 'log' | 'state'>> & {
     readonly configuration?: Configuration;
     readonly phase?: string;
+    readonly registered?: boolean;
   };
 
 /** How many log entries per member are kept for display. */
@@ -163,6 +164,8 @@ export class Recorder implements MemberObserver {
   recordChange(applyChange: () => void): void {
     this.takePart();
     this.recording.truncate(this.#nowUs);
+    this.#pendingPart.keptHistoryCount = this.#getRun().clients?.history.length ?? 0;
+    this.recording.history.splice(this.#pendingPart.keptHistoryCount);
     this.#states = this.#statesAt(this.#nowUs);
     this.#commits = this.#commits.filter(({ atUs }) => atUs <= this.#nowUs);
     this.#recordedSteps = this.#getRun().simulation.steps;
@@ -261,7 +264,7 @@ export class Recorder implements MemberObserver {
       this.#pendingPart.partitions.push({ atUs, links });
     }
     if (fault.type === 'crash') this.#updateState(member, { up: false, role: 'follower', leader: 0, votes: [] });
-    if (fault.type === 'wipe') this.#updateState(member, { log: [], commitIndex: 0 });
+    if (fault.type === 'wipe') this.#updateState(member, { term: 0, log: [], commitIndex: 0, isNew: true });
     this.#addMarker('fault', member, fault.type === 'control' ? fault.command.type : fault.type);
   }
 
@@ -304,7 +307,9 @@ export class Recorder implements MemberObserver {
     const previous = this.#states[member] ?? NEW_MEMBER;
     const { alive: up, paused } = simulatedMember;
     const status = simulatedMember.status() as Status | null;
-    if (status === null) return this.#updateState(member, { up, paused, role: 'follower', leader: 0, votes: [] });
+    // A member that is starting has not read its term and its log yet.
+    if (status === null || status.phase === 'opening')
+      return this.#updateState(member, { up, paused, role: 'follower', leader: 0, votes: [] });
     const state = this.#adapter.toMemberState?.({ ...status }) ?? status;
     const { role = status.leads === true ? 'leader' : 'follower', term = 0, leader = 0, commitIndex = 0 } = state;
     const { state: lines } = state;
@@ -326,6 +331,7 @@ export class Recorder implements MemberObserver {
       log,
       votes,
       membership,
+      isNew: status.registered === false,
       ...(stateLines === undefined ? {} : { state: stateLines }),
     });
     if (isNewElection) this.#addMarker('election', member, role);
@@ -335,7 +341,6 @@ export class Recorder implements MemberObserver {
 
   /** The entries that a snapshot has replaced stay in the picture, because the member still has their effect. */
   #readLog(process: object, { phase }: Status, previous: MemberState): readonly LogEntry[] {
-    // A member that is starting has not read its log yet.
     if (this.#adapter.readLog === undefined || phase !== 'running') return previous.log;
     const { snapshotIndex, entries } = this.#adapter.readLog(process);
     const replacedCount = countUntil(this.#commits, snapshotIndex, ({ entry }) => entry.index);

@@ -16,23 +16,32 @@ export interface SideLabelShape extends Point {
 /** Caches the label positions for each boundary, because a boundary stays the same for many frames. */
 const labelPositions = new WeakMap<PartitionBoundary, readonly Point[]>();
 
-export function sideLabelShapes(
-  { members, quorumSize, clients, cuts }: Scene,
-  layout: Layout,
-  boundary: PartitionBoundary,
-): SideLabelShape[] {
+export function sideLabelShapes(scene: Scene, layout: Layout, boundary: PartitionBoundary): SideLabelShape[] {
   const points =
     labelPositions.get(boundary) ??
-    boundary.sides.map((side) => findLabelPosition(side, layout, boundary, clients !== undefined));
+    boundary.sides.map((side) => findLabelPosition(side, layout, boundary, scene.clients !== undefined));
   labelPositions.set(boundary, points);
   return boundary.sides.map((side, i) => {
-    const running = side.filter((id) => members[id - 1]?.up === true);
-    const hasQuorum = running.length >= quorumSize;
-    // Whether a side with cuts of its own goes on depends on the protocol, and on who leads.
-    const outlook = cuts.some((link) => link.every((id) => running.includes(id))) ? 'partly cut' : 'goes on';
-    const parts = [`${running.length} of ${members.length}`, hasQuorum ? outlook : 'writes wait'];
+    const { parts, hasQuorum } = describeSide(scene, side);
     return { ...(points[i] as Point), lines: layout.isNarrow ? parts : [parts.join(' · ')], hasQuorum };
   });
+}
+
+/** Says how many members run on a side, and whether they can save a write. */
+export function describeSide(
+  { members, quorumSize, cuts }: Scene,
+  side: readonly number[],
+): { readonly parts: string[]; readonly hasQuorum: boolean } {
+  const running = members.filter(({ id, up }) => up && side.includes(id));
+  // Unless every member votes, the members may disagree on what a majority is. Only a leader that has one is proof.
+  const isLargeEnough = members.some(({ membership }) => membership)
+    ? running.some(({ hasQuorum }) => hasQuorum)
+    : running.length >= quorumSize;
+  const hasQuorum = isLargeEnough && running.filter(({ isNew }) => !isNew).length >= quorumSize;
+  // Whether a side with cuts of its own goes on depends on the protocol, and on who leads.
+  const isPartlyCut = cuts.some((link) => link.every((end) => running.some(({ id }) => id === end)));
+  const outlook = !isLargeEnough ? 'writes wait' : !hasQuorum ? 'not started' : isPartlyCut ? 'partly cut' : 'goes on';
+  return { parts: [`${running.length} of ${members.length}`, outlook], hasQuorum };
 }
 
 /** A box's centre, half its width and height, and the cost of covering it. */

@@ -34,6 +34,8 @@ export interface MemberState {
   /** The newest entries of the member's log. */
   readonly log: readonly LogEntry[];
   readonly commitIndex: number;
+  /** Whether the member may not vote yet, because too few peers have recorded its data directory. */
+  readonly isNew?: boolean;
   /** The member's state as lines such as `last: 1`. Only set for protocols that the page shows as text. */
   readonly state?: readonly string[];
   /** The last read that the user sent to this member. */
@@ -76,6 +78,7 @@ export const NEW_MEMBER: MemberState = {
   votes: [],
   log: [],
   commitIndex: 0,
+  isNew: true,
   membership: null,
 };
 
@@ -163,6 +166,8 @@ export interface RecordingPart {
   readonly markers: readonly TimelineMarker[];
   readonly faults: readonly { readonly atUs: number; readonly fault: Fault }[];
   readonly history: readonly ClientEvent[];
+  /** How many of the earlier history events remain. A change can undo events of its own microsecond. Default: all. */
+  readonly keptHistoryCount?: number;
   /** Set in the last part of a run that has ended. */
   readonly ending: { readonly violation: TracedViolation | null } | null;
 }
@@ -229,6 +234,7 @@ export class Recording {
   add(part: RecordingPart): void {
     this.endUs = part.endUs;
     this.endReason = part.ending;
+    this.history.splice(part.keptHistoryCount ?? Infinity);
     for (const each of part.eventTimesUs) this.eventTimesUs.push(each);
     for (const each of part.hashes) this.hashes.push(each);
     for (const [member, state] of part.members) this.members[member]?.push(state);

@@ -1,7 +1,7 @@
 /** The actions that the user can take now. Every button names its target. */
 import type { IconName } from '../../page/icons.tsx';
 import { linksIsolating, partitionGroups } from '../../ring/partition.ts';
-import type { Change } from '../../run/changes.ts';
+import type { Change, TimedChange } from '../../run/changes.ts';
 import { findLeader, type Scene, type SceneMember } from '../../run/scene.ts';
 import { findTopCandidate } from './caption.ts';
 
@@ -22,6 +22,11 @@ export function listActions(scene: Scene, value: number): Action[] {
     ...createWriteActions(scene, value),
     ...createStartActions(scene),
   ];
+}
+
+/** Returns a value that no write of the run has. A branch discards writes, so their number is no such value. */
+export function findNextValue(changes: readonly TimedChange[]): number {
+  return changes.reduce((highest, { change }) => Math.max(highest, change.type === 'write' ? change.value : 0), 0) + 1;
 }
 
 /** Returns the member that the caption is about. */

@@ -10,7 +10,7 @@ import { enterView } from '../../run/enter-view.ts';
 import { findLeader, type Scene } from '../../run/scene.ts';
 import { DEFAULT_SETUP } from '../../run/setup.ts';
 import type { RunStore } from '../../run/store.ts';
-import { listActions } from './actions.ts';
+import { findNextValue, listActions } from './actions.ts';
 import { buildCaption, buildNarration, withPendingWrites } from './caption.ts';
 
 async function collectCaptions(
@@ -119,10 +119,7 @@ test('playback pauses while the user reads who has won the election', async () =
 test('captions follow a partition: majority writes commit, and minority writes wait for healing', async () => {
   const { run, settle, scene, captionText, playUntil } = await openDefaultRun();
   const press = async (key: string): Promise<void> => {
-    const action = listActions(
-      scene(),
-      run.changes.value.filter(({ change }) => change.type === 'write').length + 1,
-    ).find(({ shortcut }) => shortcut === key);
+    const action = listActions(scene(), findNextValue(run.changes.value)).find(({ shortcut }) => shortcut === key);
     run.applyChange(action?.change ?? expect.fail(`no button has the key ${key}`));
     await settle();
   };

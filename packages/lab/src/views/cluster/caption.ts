@@ -10,7 +10,7 @@
 import { type SentenceParts, toPlainText } from '../../ring/names.tsx';
 import { findQuorumSide } from '../../ring/partition.ts';
 import type { Narration } from '../../run/playback-speed.ts';
-import { countUntil, type LogEntry, type Recording } from '../../run/recording.ts';
+import { countUntil, type LogEntry, latestAt, type Recording } from '../../run/recording.ts';
 import { findLeader, isByzantineProtocol, isCut, type Scene, type SceneMember, termName } from '../../run/scene.ts';
 import { capitalize } from '../capitalize.ts';
 import { describeLeaderlessPbft } from './pbft-caption.ts';
@@ -68,6 +68,24 @@ export function buildNarration(scene: Scene, recording: Recording): Narration {
 
 export function buildCaption(plainScene: Scene, recording: Recording): Caption {
   const scene = withPendingWrites(plainScene, recording);
+  const caption = describeCluster(scene, recording);
+  return { ...caption, detail: [...caption.detail, ...describeAbandonedWrite(scene, recording)] };
+}
+
+/** Mentions the last write if its client has given up, until the write is saved after all, or the next fault comes. */
+function describeAbandonedWrite({ atUs }: Scene, { history, faults, markers }: Recording): SentenceParts {
+  const count = countUntil(history, atUs, ({ time }) => time);
+  const events = history.slice(Math.max(0, count - RECENT_EVENTS), count);
+  const write = events.findLast(({ type, f }) => type === 'invoke' && f === 'write');
+  const end = events.find(({ process, index }) => process === write?.process && index > write.index);
+  if (write === undefined || end === undefined || end.type === 'ok') return [];
+  const text = `${write.key}=${JSON.stringify(write.value)}`;
+  const isSaved = markers.some((marker) => marker.type === 'saved' && marker.text === text && marker.atUs <= atUs);
+  const isOldNews = (latestAt(faults, atUs)?.atUs ?? 0) > end.time;
+  return isSaved || isOldNews ? [] : [` The client has given up on ${formatWrite(text)}, which is not saved.`];
+}
+
+function describeCluster(scene: Scene, recording: Recording): Caption {
   const { members, quorumSize } = scene;
   const running = members.filter(({ up }) => up);
   const leader = findLeader(scene);
@@ -79,7 +97,29 @@ export function buildCaption(plainScene: Scene, recording: Recording): Caption {
   if (isolatedLeader !== undefined) return describeIsolatedLeader(scene, isolatedLeader, leader);
   if (leader !== null) return describeWinner(scene, leader, recording) ?? describeLeader(scene, leader);
   const candidate = findTopCandidate(scene);
-  return candidate === null ? describeLeaderless(scene) : describeElection(scene, candidate);
+  return (
+    describeBlockedStart(scene) ?? (candidate === null ? describeLeaderless(scene) : describeElection(scene, candidate))
+  );
+}
+
+/** Returns null unless a side has a majority, but is too small for its new members to register (`registration.ts` in core). */
+function describeBlockedStart(scene: Scene): Caption | null {
+  const { members, quorumSize } = scene;
+  const side = findQuorumSide(scene) ?? [];
+  const running = members.filter(({ id, up }) => up && side.includes(id));
+  const newMembers = running.filter(({ isNew }) => isNew);
+  const peerCount = members.length - 1;
+  const requiredPeers = Math.floor((peerCount + Math.floor(peerCount / 2) + 1) / 2);
+  const hasEnoughVoters = running.length - newMembers.length >= quorumSize;
+  if (running.length === 0 || running.length > requiredPeers || hasEnoughVoters) return null;
+  const waitingWrite = describeWaitingWrite(members);
+  return {
+    headline: [...listNames(newMembers), ` ${newMembers.length === 1 ? 'is' : 'are'} new, and may not vote yet.`],
+    detail: [
+      `A new replica must first meet ${NUMBER_WORDS[requiredPeers]} others, so a cluster cannot start with only ${NUMBER_WORDS[running.length]}.`,
+      ...(waitingWrite === null ? [] : [' ', ...waitingWrite]),
+    ],
+  };
 }
 
 /** Returns the candidate with the most votes. A pre-vote candidate is returned only if there is no real candidate. */
@@ -89,9 +129,15 @@ export function findTopCandidate({ members }: Scene): SceneMember | null {
   return candidates.sort((a, b) => weight(b) - weight(a))[0] ?? null;
 }
 
-/** An assignment has a unique value. Other commands, such as `leaseGrant`, recur, so only their index identifies them. */
+/**
+ * A new leader may give an assignment another index, unless it is saved. Other commands, such as `leaseGrant`, recur,
+ * so only their index identifies them.
+ */
 function hasCopy({ log }: SceneMember, entry: LogEntry | undefined): boolean {
-  return log.some(({ index, text }) => text === entry?.text && (index === entry.index || text.includes('=')));
+  return log.some(
+    ({ index, text, isCommitted }) =>
+      text === entry?.text && (index === entry.index || (text.includes('=') && !isCommitted)),
+  );
 }
 
 /** Describes a cluster in which not every member votes. Members may then disagree on the size of a majority. */

@@ -7,7 +7,7 @@ import { messageKey } from '../../ring/shapes.ts';
 import type { Recording } from '../../run/recording.ts';
 import { replaceIdsWithNames, type Scene } from '../../run/scene.ts';
 import { PROTOCOLS } from '../../run/setup.ts';
-import { listActions } from './actions.ts';
+import { findNextValue, listActions } from './actions.ts';
 import { buildCaption, buildNarration } from './caption.ts';
 import { MembersTable } from './members-table.tsx';
 import { MessagePanel } from './message-panel.tsx';
@@ -27,7 +27,6 @@ export function Sidebar({ run }: ViewProps): JSX.Element | null {
     return <Ending run={run} ending={recording.endReason} />;
   if (PROTOCOLS[protocol].isShownAsText) return <LazyGenericSidebar run={run} scene={scene} />;
   const { headline, detail } = buildCaption(scene, recording);
-  const writeCount = run.changes.value.filter(({ change }) => change.type === 'write').length;
   return (
     <>
       <div class="caption" aria-live="polite">
@@ -39,7 +38,7 @@ export function Sidebar({ run }: ViewProps): JSX.Element | null {
         </p>
       </div>
       <div class="acts">
-        {listActions(scene, writeCount + 1).map(({ change, ...action }) => (
+        {listActions(scene, findNextValue(run.changes.value)).map(({ change, ...action }) => (
           <ActionButton key={action.shortcut} {...action} onClick={() => run.applyChange(change)} />
         ))}
       </div>

@@ -92,10 +92,23 @@ describe('links', () => {
       'C lacks the acknowledgements to confirm x = 1.',
       '#cluster?paxos=5&seed=14&do=800000:write3.1~818000:cut3-1.1-3.3-2.2-3.3-4.4-3.3-5.5-3&at=830000',
     ],
+    [
+      'so a cluster cannot start with only three. The client has given up on x = 1, which is not saved.',
+      '#cluster?raft=5&seed=14&do=10000:cut1-2.2-1.1-3.3-1.1-4.4-1.5-2.2-5.5-3.3-5.5-4.4-5~10000:write2.1&at=5000000',
+    ],
+    ['One of five has it', `${RAFT}~450000:write2.1~600000:write2.1&at=605000`],
   ])('Cluster says "%s"', async (expected, link) => {
     const { scene, recording } = await openLink(link);
     const { headline, detail } = buildCaption(scene, recording);
     expect(toPlainText([...headline, ' ', ...detail])).toContain(expected);
+  });
+
+  test.each(['raft=5', 'paxos=5', 'pbft=4'])('a replica keeps its term while it restarts, with %s', async (cluster) => {
+    const changes = '900000:stop1~900000:write2.1~3000000:stop3~3000000:start1~3000000:start3';
+    const { recording } = await openLink(`#cluster?${cluster}&seed=14&do=${changes}&at=3100000`);
+    const terms = recording.members[3]?.map(({ term }) => term) ?? [];
+    expect(terms.at(-1)).toBeGreaterThan(0);
+    expect(terms).toEqual(terms.toSorted((a, b) => a - b));
   });
 
   test('Break it tells a loss in the past tense, because the number has risen again', async () => {

@@ -11,6 +11,9 @@ interface Facts {
 /** The longest time after an election in which a caption may tell it as news. */
 const NEWS_US = 60_000;
 
+/** How many peers must record a new replica's data directory, by the size of the cluster. */
+const REQUIRED_PEERS: Readonly<Record<number, number>> = { 3: 2, 5: 3, 7: 5 };
+
 const idsOf = (replicas: readonly Replica[]): number[] => replicas.map(({ id }) => id);
 const getNamed = (cluster: ClusterFacts, text: string): Replica[] =>
   parseNames(text).map((id) => cluster.replicas[id - 1] as Replica);
@@ -38,7 +41,7 @@ const isPrimary = (cluster: ClusterFacts, name: string, view: string): boolean =
   Math.max(...cluster.running.map(({ term }) => term)) === Number(view);
 
 function hasJustWon(cluster: ClusterFacts, leader: Replica): boolean {
-  const voters = cluster.replicas.filter(({ highestTerm }) => highestTerm >= leader.term);
+  const voters = cluster.replicas.filter(({ term }) => term >= leader.term);
   return (
     cluster.leadsQuorum(leader) && cluster.nowUs < leader.electedAtUs + NEWS_US && voters.length >= cluster.quorumSize
   );
@@ -154,6 +157,22 @@ export const CLUSTER_CLAIMS: readonly Claim<Facts>[] = [
     ({ cluster }, name) => cluster.get(name).role === 'leader' && cluster.get(name).isPaused,
   ),
 
+  // A new cluster.
+  claim('<names> (?:is|are) new, and may not vote yet', ({ cluster }, names) => {
+    const side = cluster.listSide(getSubject(cluster, names));
+    return namesExactly(
+      names,
+      idsOf(side.filter(({ isRegistered }) => !isRegistered)).toSorted((a, b) => a - b),
+    );
+  }),
+  claim(
+    'A new replica must first meet <number> others, so a cluster cannot start with only <number>',
+    ({ cluster, caption }, peers, count) =>
+      parseNumber(peers) === REQUIRED_PEERS[cluster.replicas.length] &&
+      parseNumber(count) === cluster.listSide(getSubject(cluster, caption)).length &&
+      parseNumber(count) <= parseNumber(peers),
+  ),
+
   // Elections.
   claim('Nobody leads', ({ cluster }) => listWithRole(cluster, 'leader').length === 0),
   claim('(?:All|The others) wait to hear from a leader', ({ cluster }) =>
@@ -252,10 +271,56 @@ export const CLUSTER_CLAIMS: readonly Claim<Facts>[] = [
       `${key} = ${JSON.stringify(value)}` === write && cluster.targets.get(index) === id && time >= startedAtUs;
     return isUp && cluster.pendingRequests.some(isThatRequest);
   }),
+  claim('The client has given up on <write>, which is not saved', ({ cluster }, write) => {
+    const request = cluster.history.findLast(({ type, f }) => type === 'invoke' && f === 'write');
+    const response = cluster.history.find(
+      ({ process, index }) => process === request?.process && index > request.index,
+    );
+    return (
+      `${request?.key} = ${JSON.stringify(request?.value)}` === write &&
+      (response?.type === 'fail' || response?.type === 'info') &&
+      ![...cluster.committed.values()].some(({ text }) => text === write.replace(' = ', '='))
+    );
+  }),
   claim(
     '<name> leads, and has no copy of it yet',
     ({ cluster, caption }, name) =>
       cluster.leadsQuorum(cluster.get(name)) && !cluster.listHolders(getWrite(caption)).includes(cluster.get(name)),
+  ),
+];
+
+interface SideFacts extends Facts {
+  /** The running replicas on this side of the cut. */
+  readonly side: readonly Replica[];
+  /** Whether a write there would be saved if the visitor changed nothing else. Undefined if that was not tried. */
+  readonly savesWrite: boolean | undefined;
+}
+
+const isCount = ({ cluster, side }: SideFacts, count: string, total: string): boolean =>
+  Number(count) === side.length && Number(total) === cluster.replicas.length;
+const isPartlyCut = ({ cluster, side }: SideFacts): boolean =>
+  side.some((a) => side.some((b) => cluster.isBlocked(a, b)));
+
+/** The labels beside a cut, which do predict. */
+export const SIDE_CLAIMS: readonly Claim<SideFacts>[] = [
+  claim(
+    '<number> of <number> goes on',
+    (facts, count, total) => isCount(facts, count, total) && !isPartlyCut(facts) && facts.savesWrite !== false,
+  ),
+  claim('<number> of <number> partly cut', (facts, count, total) => isCount(facts, count, total) && isPartlyCut(facts)),
+  claim('<number> of <number> writes wait', (facts, count, total) => {
+    const { cluster, side, savesWrite } = facts;
+    // Unless every replica votes, the label speaks only of the time until the next election.
+    const isForGood = cluster.setup.variant !== 'joining' && cluster.setup.faultSource === 'none';
+    return (
+      isCount(facts, count, total) && !side.some((each) => cluster.leadsQuorum(each)) && !(isForGood && savesWrite)
+    );
+  }),
+  claim(
+    '<number> of <number> not started',
+    (facts, count, total) =>
+      isCount(facts, count, total) &&
+      facts.side.filter(({ isRegistered }) => isRegistered).length < facts.cluster.quorumSize,
   ),
 ];
 

@@ -15,6 +15,7 @@ interface Status {
   readonly leader?: number;
   readonly commitIndex?: number;
   readonly executed?: number;
+  readonly registered?: boolean;
   readonly configuration?: RaftTypes['status']['configuration'];
 }
 
@@ -26,8 +27,8 @@ export interface Replica {
   hasStoppedItself: boolean;
   role: string;
   term: number;
-  /** A restarted replica reports term 0 until it has read its disk. */
-  highestTerm: number;
+  /** Whether the replica may vote. */
+  isRegistered: boolean;
   leader: number;
   commitIndex: number;
   log: readonly LogEntry[];
@@ -56,9 +57,26 @@ export class ClusterFacts {
     this.#getRun = getRun;
     this.#adapter = adapter;
     const { ids } = getRun().simulation;
-    const flags = { isUp: true, isPaused: false, hasStoppedItself: false };
-    const numbers = { term: 0, highestTerm: 0, leader: 0, commitIndex: 0, startedAtUs: 0, electedAtUs: 0 };
+    const flags = { isUp: true, isPaused: false, hasStoppedItself: false, isRegistered: false };
+    const numbers = { term: 0, leader: 0, commitIndex: 0, startedAtUs: 0, electedAtUs: 0 };
     for (const id of ids) this.replicas.push({ id, role: 'follower', log: [], voters: [ids], ...flags, ...numbers });
+  }
+
+  /** Returns a function that makes this object forget all that it observes from now on. */
+  checkpoint(): () => void {
+    const { replicas, committed, copiesAtConfirmation, targets, stoppedLeaderCount } = this;
+    const state = {
+      replicas: replicas.map((replica) => ({ ...replica })),
+      committed: new Map(committed),
+      copiesAtConfirmation: new Map(copiesAtConfirmation),
+      targets: new Map(targets),
+      stoppedLeaderCount,
+    };
+    const eventCount = this.#observedEventCount;
+    return () => {
+      Object.assign(this, state);
+      this.#observedEventCount = eventCount;
+    };
   }
 
   /** Must be called after each event and each change. */
@@ -75,7 +93,9 @@ export class ClusterFacts {
   #observeReplica(replica: Replica): void {
     const { simulation } = this.#getRun();
     const member = simulation.member(replica.id);
-    const status = member.status() as Status | null;
+    const reported = member.status() as Status | null;
+    // A replica reports term 0 until it has read its disk.
+    const status = reported?.phase === 'opening' ? null : reported;
     const role = status?.role ?? (status?.leads === true ? 'leader' : 'follower');
     if (member.alive && !replica.isUp) replica.startedAtUs = this.nowUs;
     if (role === 'leader' && replica.role !== 'leader') replica.electedAtUs = this.nowUs;
@@ -83,8 +103,8 @@ export class ClusterFacts {
     if (!member.alive && replica.role === 'leader' && !replica.hasStoppedItself) this.stoppedLeaderCount++;
     Object.assign(replica, { isUp: member.alive, isPaused: member.paused, role, leader: status?.leader ?? 0 });
     if (status === null) return;
+    replica.isRegistered = status.registered !== false;
     replica.term = status.term ?? status.view ?? 0;
-    replica.highestTerm = Math.max(replica.highestTerm, replica.term);
     replica.commitIndex = status.commitIndex ?? status.executed ?? 0;
     if (status.configuration !== undefined) {
       const { members, joint } = status.configuration;
