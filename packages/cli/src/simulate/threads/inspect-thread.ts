@@ -3,7 +3,9 @@
  * inspector works even if the thread is unresponsive, and has no overhead until a sample is taken.
  */
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import type { Session } from 'node:inspector';
+import { SourceMap } from 'node:module';
 import { setTimeout } from 'node:timers/promises';
 import type { Worker } from 'node:worker_threads';
 import { findGlobalSimulation, mapSourceLocation, readFramePosition, readSimulationPosition } from './probes.ts';
@@ -29,8 +31,9 @@ interface Frame {
 
 /** Polder's and Node's files. Any other file on the stack belongs to the user. */
 const INTERNAL_FILES = /^$|^node:|\/(?:@polder|packages)\/(?:core|testing|cli)\/(?:dist|src)\//;
-/** Polder's checkers may run for a long time, but they always terminate, so they never count as a hang. In core's bundle, they are in the chunks `check` and `checkers`. */
-const CHECKER_FILES = /\/core\/(?:dist|src)\/(?:verification\/checkers\/|bundle\/check(?:ers)?-)/;
+/** Polder's checkers may run for a long time, but they always terminate, so they never count as a hang. */
+const CHECKER_FILES = /\/core\/(?:dist|src)\/verification\/checkers\//;
+const BUNDLED_FILES = /^file:.*\/dist\/bundle\//;
 const GLOBAL_SIMULATION = callExpression(findGlobalSimulation);
 
 /**
@@ -98,7 +101,7 @@ async function describeStack(thread: ThreadDebugger, frames: readonly Frame[]): 
   const isInternal = ({ location }: Frame): boolean => INTERNAL_FILES.test(thread.scriptUrl(location.scriptId));
   const userFrame = frames.find((frame) => !isInternal(frame));
   const innerFrames = userFrame === undefined ? frames : frames.slice(0, frames.indexOf(userFrame));
-  if (innerFrames.some(({ location }) => CHECKER_FILES.test(thread.scriptUrl(location.scriptId)))) return null;
+  if (innerFrames.some((frame) => CHECKER_FILES.test(findSourceUrl(thread, frame)))) return null;
   const location = userFrame === undefined ? '' : await resolveSourceLocation(thread, userFrame);
   for (const frame of userFrame === undefined ? [] : frames.filter(isInternal)) {
     const position = await thread.evaluate(frame, callExpression(readFramePosition, { source: 'this' }));
@@ -110,6 +113,18 @@ async function describeStack(thread: ThreadDebugger, frames: readonly Frame[]): 
   if (typeof position?.step === 'number') return { ...position, location };
   // User code can also run outside any simulation, for example when a check is rerun to explain a finished run.
   return userFrame === undefined ? null : { seed: null, step: 0, member: 0, callback: '', location };
+}
+
+const sourceMaps = new Map<string, SourceMap>();
+
+/** Returns the source file of a frame in Polder's code. A chunk of a bundle mixes many modules. */
+function findSourceUrl(thread: ThreadDebugger, { location }: Frame): string {
+  const url = thread.scriptUrl(location.scriptId);
+  const mapUrl = thread.sourceMapUrl(location.scriptId);
+  if (!BUNDLED_FILES.test(url) || mapUrl === '') return url;
+  const read = (): SourceMap => new SourceMap(JSON.parse(readFileSync(new URL(mapUrl, url), 'utf8')));
+  const entry = sourceMaps.getOrInsertComputed(url, read).findEntry(location.lineNumber, location.columnNumber);
+  return 'originalSource' in entry ? new URL(entry.originalSource, url).href : url;
 }
 
 /** Returns a frame's `file:line`, source-mapped if possible. */
@@ -149,7 +164,7 @@ class ThreadDebugger {
   readonly pausedStack: Promise<readonly Frame[]>;
   readonly #session: Session;
   readonly #sessionId: string;
-  readonly #scriptUrls = new Map<string, string>();
+  readonly #scripts = new Map<string, { readonly url: string; readonly sourceMapURL?: string }>();
   readonly #replyHandlers = new Map<number, (reply: { readonly result?: { readonly value?: unknown } }) => void>();
   #lastId = 0;
 
@@ -160,8 +175,7 @@ class ThreadDebugger {
       session.on('NodeWorker.receivedMessageFromWorker', ({ params }) => {
         if (params.sessionId !== sessionId) return;
         const message = JSON.parse(params.message);
-        if (message.method === 'Debugger.scriptParsed')
-          this.#scriptUrls.set(message.params.scriptId, message.params.url);
+        if (message.method === 'Debugger.scriptParsed') this.#scripts.set(message.params.scriptId, message.params);
         if (message.method === 'Debugger.paused') resolve(message.params.callFrames);
         this.#replyHandlers.get(message.id)?.(message.result ?? {});
       });
@@ -169,7 +183,12 @@ class ThreadDebugger {
   }
 
   scriptUrl(scriptId: string): string {
-    return this.#scriptUrls.get(scriptId) ?? '';
+    return this.#scripts.get(scriptId)?.url ?? '';
+  }
+
+  /** The address is relative to the script's, and empty if the script has no source map. */
+  sourceMapUrl(scriptId: string): string {
+    return this.#scripts.get(scriptId)?.sourceMapURL ?? '';
   }
 
   /** Evaluates an expression in a frame of the paused thread, or at the top level. */
