@@ -4,7 +4,7 @@
  * labelled mark needs its own integer `x`. Anything that began before the first row has `x` = -1.
  */
 import { assert } from '../base/assert.ts';
-import type { Chart, ChartArrow, ChartBar, ChartMark, ChartSpan } from './chart.ts';
+import type { Chart, ChartArrow, ChartMark, ChartSpan } from './chart.ts';
 
 /** The characters of a text drawing. Each is one column wide. */
 export interface Glyphs {
@@ -82,20 +82,14 @@ const MAX_LABEL_LENGTH = 120;
  * Styles in the colours of Polder's browser lab. They are scoped to `.chart`, because the SVG may be embedded in a
  * page.
  */
-const STYLE = `.chart{--paper:#fff;--ink:#16242e;--soft:#566773;--line:#c3cdd3;--lead:#0067a3;--warning:#a85f00;--bad:#b84300;--partition:#5b9ab8}
-@media (prefers-color-scheme:dark){.chart{--paper:#0f171d;--ink:#e7edf0;--soft:#9aabb6;--line:#3d4d58;--lead:#5cb6ea;--warning:#f2b548;--bad:#ff9259}}
+const STYLE = `.chart{--paper:#fff;--ink:#16242e;--soft:#566773;--line:#c3cdd3}
+@media (prefers-color-scheme:dark){.chart{--paper:#0f171d;--ink:#e7edf0;--soft:#9aabb6;--line:#3d4d58}}
 .chart .paper{fill:var(--paper)}.chart text{font:12px ui-monospace,Menlo,Consolas,'DejaVu Sans Mono',monospace;fill:var(--soft);white-space:pre}
-.chart .name{font-weight:700;fill:var(--ink);text-anchor:middle}.chart .time{text-anchor:end}.chart .label{fill:var(--colour,var(--ink))}
+.chart .name{font-weight:700;fill:var(--ink);text-anchor:middle}.chart .label{fill:var(--ink)}
 .chart path{fill:none;stroke:var(--line);stroke-width:1.5}.chart .guide{stroke-width:1;stroke-dasharray:1 4}
-.chart .leads{stroke:var(--lead);stroke-width:6}.chart .candidate{stroke:var(--warning);stroke-width:4;stroke-dasharray:3 3}
-.chart .down{stroke:var(--paper);stroke-width:4;stroke-dasharray:6 2}.chart .paused{stroke:var(--soft);stroke-width:4;stroke-dasharray:1 4}
-.chart .span.cut,.chart .span.fault{stroke:var(--partition);stroke-width:26;opacity:.3}.chart .span.fault{stroke:var(--warning);stroke-width:16}
-.chart .arrow{stroke:var(--soft)}.chart .head{fill:var(--soft);stroke:none}.chart .lost{stroke:var(--bad);stroke-dasharray:4 3}.chart .cross{stroke:var(--bad);stroke-width:2}
-.chart .operation{fill:var(--paper);stroke:var(--colour,var(--ink));stroke-width:1.5}.chart .info{stroke-dasharray:3 3}.chart .fail{stroke:var(--line)}
-.chart circle{fill:var(--colour,var(--soft))}.chart .lead{--colour:var(--lead)}.chart .unknown{--colour:var(--warning)}.chart .fault,.chart .bad{--colour:var(--bad)}
-.chart .bad .label,.chart :target .label{font-weight:700}.chart .mark{scroll-margin:40vh}`;
+.chart .arrow{stroke:var(--soft)}.chart .head{fill:var(--soft);stroke:none}.chart circle{fill:var(--soft)}`;
 
-/** Returns a self-contained SVG. Labels are drawn beside the lanes, and each mark's `text` becomes a tooltip. */
+/** Returns a self-contained SVG of the marks and arrows. Labels are drawn beside the lanes, and each mark's `text` becomes a tooltip. */
 export function drawChartSvg(chart: Chart, { title, notes = [] }: ChartSvgOptions): string {
   const { lanes, marks, length } = chart;
   const names = lanes.map(({ name }) => truncate(name, MAX_NAME_LENGTH));
@@ -108,10 +102,6 @@ export function drawChartSvg(chart: Chart, { title, notes = [] }: ChartSvgOption
   const parts = [
     ...names.map((name, lane) => textSvg('name', laneX(lane), 20, name)),
     ...lanes.map((_, lane) => `<path d="M${laneX(lane)} ${rowY(-1)}V${rowY(length)}"/>`),
-    ...chart.spans.map(
-      ({ lane, x, endX, type }) => `<path class="span ${type}" d="M${laneX(lane)} ${rowY(x)}V${rowY(endX)}"/>`,
-    ),
-    ...chart.bars.map((bar) => barSvg(bar, laneX(bar.lane), marks[bar.from] as ChartMark)),
     ...chart.arrows.map((arrow) => arrowSvg(arrow, laneX(arrow.lane), laneX(arrow.toLane))),
     ...marks.flatMap((mark, i) => {
       if (mark.x < 0) return [];
@@ -120,7 +110,7 @@ export function drawChartSvg(chart: Chart, { title, notes = [] }: ChartSvgOption
         label === ''
           ? ''
           : `<path class="guide" d="M${centerPx} ${y}H${labelPx - 6}"/>${textSvg('label', labelPx, y, label)}`;
-      return `<g class="mark ${mark.tone}"><title>${escapeMarkup(mark.text)}</title>${labelSvg}<circle cx="${centerPx}" cy="${y}" r="4"/></g>`;
+      return `<g class="mark"><title>${escapeMarkup(mark.text)}</title>${labelSvg}<circle cx="${centerPx}" cy="${y}" r="4"/></g>`;
     }),
     ...notes.map((note, i) => textSvg('note', 16, rowY(length + 1 + i), note)),
   ];
@@ -134,16 +124,8 @@ ${parts.join('\n')}
 `;
 }
 
-function barSvg({ x, endX, outcome }: ChartBar, centerPx: number, { tone }: ChartMark): string {
-  return `<rect class="operation ${outcome} ${tone}" x="${centerPx - 8}" y="${rowY(x) - 8}" width="16" height="${rowY(endX) - rowY(x) + 16}" rx="8"/>`;
-}
-
-function arrowSvg({ x, endX, type }: ChartArrow, fromPx: number, toPx: number): string {
-  const [start, y] = [`M${fromPx} ${rowY(x)}`, rowY(endX)];
-  if (type !== 'lost') return `<path class="arrow" d="${start}L${toPx} ${y}" marker-end="url(#head)"/>`;
-  // A lost message stops just short of its destination lane.
-  const endPx = toPx - Math.sign(toPx - fromPx) * 20;
-  return `<path class="lost" d="${start}L${endPx} ${y}"/><path class="cross" d="M${endPx - 4} ${y - 4}l8 8m0 -8l-8 8"/>`;
+function arrowSvg({ x, endX }: ChartArrow, fromPx: number, toPx: number): string {
+  return `<path class="arrow" d="M${fromPx} ${rowY(x)}L${toPx} ${rowY(endX)}" marker-end="url(#head)"/>`;
 }
 
 function textSvg(className: string, x: number, y: number, content: string): string {
