@@ -231,7 +231,9 @@ export class Failover {
     const { cluster } = this.#options.endpoints;
     const onUnhealthy = (connection: MemberConnection, reason: string): void => this.failOver(connection, reason);
     const onSlowCall = (connection: MemberConnection): void => this.#onSlowCall(connection);
-    return openConnection(tls, { endpoint, cluster, user, needsLeader, loginFrom, onUnhealthy, onSlowCall, onTraffic });
+    const callbacks = { onUnhealthy, onSlowCall, onTraffic };
+    const { signal } = this.#closeController;
+    return openConnection(tls, { endpoint, cluster, user, needsLeader, loginFrom, signal, ...callbacks });
   }
 
   #onSlowCall(connection: MemberConnection): void {

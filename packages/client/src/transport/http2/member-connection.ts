@@ -67,6 +67,8 @@ export interface DialOptions {
   readonly onTraffic?: ((traffic: Traffic) => void) | undefined;
   /** The connection whose token is used. Tokens are valid at every member, and a login is expensive. */
   readonly loginFrom?: MemberConnection | undefined;
+  /** Ends the handshakes, whose socket would keep the process alive. */
+  readonly signal?: AbortSignal;
 }
 
 /** Returns the varint of the cluster's id. It is the first field of the header, with which etcd's responses begin. */
@@ -116,7 +118,7 @@ export class MemberConnection {
     const { endpoint, user, tls, leaderless } = dialOptions;
     const startMs = performance.now();
     const connection = new MemberConnection(
-      await GrpcClient.connect(endpoint.host, endpoint.port, CONNECT_TIMEOUT_MS, tls),
+      await GrpcClient.connect(endpoint.host, endpoint.port, CONNECT_TIMEOUT_MS, tls, dialOptions.signal),
       dialOptions,
     );
     try {

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { connect } from '../../connect/connect.ts';
 import { type CallOptions, GrpcClient, runAfterPendingIo } from '../../grpc/client.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { systemClock } from '../../support/clock.ts';
@@ -37,6 +38,18 @@ test.each([
   const client = await connecting;
   expect(client.closed).toBe(false);
   await client.close();
+});
+
+test('a client that gives up ends its handshake with a frozen member', async () => {
+  const server = createServer();
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const stop = new AbortController();
+  const connecting = connect(`127.0.0.1:${(server.address() as AddressInfo).port}`, { signal: stop.signal });
+  const [socket] = await once(server, 'connection');
+  stop.abort();
+  await expect(connecting).rejects.toThrow();
+  await once(socket.resume(), 'close');
 });
 
 /** Opens a connection over a slow link. The member needs `serviceMs` for every request but the member list. */
