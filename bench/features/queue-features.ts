@@ -69,18 +69,21 @@ async function whileWorking(workers: readonly [Queue<string>, Handler][], run: (
   await Promise.all([run().finally(() => stop.abort()), ...working]);
 }
 
-/** Times jobs that wait once each, from their `add` to their result. `wake` ends a job's wait. */
-const waiting = (wait: Handler, wake?: (queue: Queue<string>, id: string) => Promise<unknown>): Feature => ({
+/** Adds a job, calls `interact` with its id, and waits for its result. */
+async function runToEnd(queue: Queue<string>, value: string, interact?: (id: string) => unknown): Promise<void> {
+  const { id } = await queue.add(value, { keepResult: '1h' });
+  await interact?.(id);
+  await queue.result(id, PATIENT);
+}
+
+/** Times many workflows at once, from their `add` to their result. `wake` ends a job's wait. */
+const waiting = (handle: Handler, wake?: (queue: Queue<string>, id: string) => Promise<unknown>): Feature => ({
   size: 10,
   unit: 'job',
   prepare(trial) {
     const queue = trial.store.queue<string>(trial.name);
-    const runJob = async (): Promise<void> => {
-      const { id } = await queue.add(drawText(trial), { keepResult: '1h' });
-      await wake?.(queue, id);
-      await queue.result(id, PATIENT);
-    };
-    return () => whileWorking([[queue, wait]], () => inParallel(trial.size, trial.size, runJob));
+    const runJob = (): Promise<void> => runToEnd(queue, drawText(trial), (id) => wake?.(queue, id));
+    return () => whileWorking([[queue, handle]], () => inParallel(trial.size, trial.size, runJob));
   },
 });
 
@@ -136,10 +139,55 @@ export const QUEUE_FEATURES: Features = {
             [parents, (job) => job.fanOut('all', jobs)],
             [children, () => 1],
           ],
-          async () => {
-            await parents.result((await parents.add('', { keepResult: '1h' })).id, PATIENT);
-          },
+          () => runToEnd(parents, ''),
         );
+    },
+  },
+  'queue-continue': {
+    size: 2,
+    unit: 'round',
+    prepare({ store, name, size }) {
+      const queue = store.queue<string>(name);
+      const countUp: Handler = (job) => (job.value.length < size ? job.continue(`${job.value}.`) : null);
+      return () => whileWorking([[queue, countUp]], () => runToEnd(queue, ''));
+    },
+  },
+  'queue-messages-of-one-job': {
+    size: 1,
+    unit: 'message',
+    prepare(trial) {
+      const queue = trial.store.queue<string>(trial.name);
+      const receiveAll: Handler = (job) => inParallel(trial.size, 1, () => job.receive('order'));
+      const sendAll = (id: string): Promise<void> =>
+        inParallel(trial.size, 1, (index) => queue.send(id, 'order', drawText(trial), { id: String(index) }));
+      return () => whileWorking([[queue, receiveAll]], () => runToEnd(queue, '', sendAll));
+    },
+  },
+  'queue-saga': waiting(async (job) => {
+    await job.step('reserve', () => job.value);
+    const charging = job.step('charge', () => Promise.reject(new Error('declined')), { attempts: 1 });
+    return charging.catch(() => job.step('release', () => job.value));
+  }),
+  'queue-unwind': {
+    size: 5,
+    unit: 'child',
+    prepare(trial) {
+      const parents = trial.store.queue<string>(trial.name);
+      const children = trial.store.queue<string>(`${trial.name}-children`);
+      const jobs = times(trial.size, () => ({ queue: children, value: drawText(trial) }));
+      const allReserved = Promise.withResolvers<void>();
+      let reservedCount = 0;
+      const runChild: Handler = async (job) => {
+        await job.step('reserve', () => void (++reservedCount === trial.size && allReserved.resolve()));
+        await job.sleep('trip', '1h').catch(() => job.step('release', () => job.value));
+      };
+      const cancel = (id: string): Promise<unknown> =>
+        allReserved.promise.then(() => parents.cancel(id, { unwind: true }));
+      const workers: [Queue<string>, Handler][] = [
+        [parents, (job) => job.fanOut('all', jobs).catch(() => null)],
+        [children, runChild],
+      ];
+      return () => whileWorking(workers, () => runToEnd(parents, '', cancel));
     },
   },
   'queue-status': querying((queue) => queue.status(PATIENT)),
