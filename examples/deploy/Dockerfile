@@ -1,4 +1,4 @@
-# docker build -f examples/deploy/Dockerfile -t polder:0.10.0 .
+# docker build -f examples/deploy/Dockerfile -t polder:0.11.0 .
 FROM node:26.15-slim AS build
 WORKDIR /opt/polder
 COPY . .

@@ -21,7 +21,7 @@ spec:
       securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
       containers:
         - name: part
-          image: polder:0.10.0
+          image: polder:0.11.0
           imagePullPolicy: IfNotPresent
           # A pod that was moved continues its part. Code 1 means that a violation was found, which is a result.
           command:
@@ -48,7 +48,7 @@ spec:
       securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
       containers:
         - name: result
-          image: polder:0.10.0
+          image: polder:0.11.0
           imagePullPolicy: IfNotPresent
           # Code 2 means that parts are missing or not finished.
           command:

@@ -71,7 +71,7 @@ spec:
               podAffinityTerm: { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: polder } } }
       containers:
         - name: polder
-          image: polder:0.10.0
+          image: polder:0.11.0
           imagePullPolicy: IfNotPresent
           # Pods without requests are starved and evicted first.
           # Without a limit, a member would size its registers and buffers by the whole node's memory.

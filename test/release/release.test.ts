@@ -38,7 +38,7 @@ test('packages, internal dependencies, the lock file and the changelog agree on 
       ([, requiredVersion]) => requiredVersion,
     ),
   );
-  const changelogVersion = /^## (\d.+)$/m.exec(readRepoFile('CHANGELOG.md'))?.[1];
+  const changelogVersion = /^## (\d\S+)/m.exec(readRepoFile('CHANGELOG.md'))?.[1];
   expect([
     ...new Set([...packages.map((each) => each.version), ...lockedVersions, ...dependencyVersions, changelogVersion]),
   ]).toEqual([version]);
