@@ -16,6 +16,10 @@ export interface SceneEntry extends LogEntry {
   readonly isCommitted: boolean;
   /** Whether an injected bug has lost the entry after it was committed. Set by views. */
   readonly isLost?: boolean;
+  /** Whether the caption names the entry, so that a shortened log must keep it. Set by views. */
+  readonly isNamed?: boolean;
+  /** The text to draw instead of `text`. Set by views. */
+  readonly label?: string;
 }
 
 export interface SceneMember extends Omit<MemberState, 'log'> {
@@ -43,6 +47,8 @@ export interface InFlightMessage extends RecordedMessage {
   /** The index of this copy, if the message was duplicated. */
   readonly copyIndex: number;
   readonly isLost: boolean;
+  /** Whether the caption names the message, so that it keeps its label wherever it is. Set by views. */
+  readonly isNamed?: boolean;
 }
 
 /** A client, drawn as a figure beside the circle of replicas. */
