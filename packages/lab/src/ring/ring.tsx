@@ -16,7 +16,7 @@ import { drawArcs, drawMessages, type Palette, readPalette } from './messages.ts
 import { hoveredMember } from './names.tsx';
 import { linksIsolating, sideOfLine } from './partition.ts';
 import { Chord, Client, Partition, Replica, SideLabel } from './parts.tsx';
-import { type MessageShape, messageLabel, type RingShapes, ringShapes } from './shapes.ts';
+import { type MessageShape, type RingShapes, ringShapes } from './shapes.ts';
 import { type SideLabelShape, sideLabelShapes } from './sides.ts';
 
 export interface RingActions {
@@ -32,8 +32,8 @@ export interface RingProps extends RingActions {
   readonly scene: Scene | null;
   /** The `messageKey` of the selected message, or empty. */
   readonly selectedMessageId?: string;
-  /** Whether the picture is paused, in which case each message can be focused with the keyboard. */
-  readonly isPaused?: boolean;
+  /** Renders elements over the messages, such as `FocusTargets`. */
+  readonly renderOverMessages?: (messages: readonly MessageShape[]) => JSX.Element | null;
   /**
    * Whether to label each side of a partition with its quorum status. Lessons turn the labels off, so that users must
    * work out which side has a quorum.
@@ -44,7 +44,7 @@ export interface RingProps extends RingActions {
 export function Ring({
   scene,
   selectedMessageId = '',
-  isPaused = false,
+  renderOverMessages,
   showsSideLabels = false,
   ...actions
 }: RingProps): JSX.Element {
@@ -65,13 +65,7 @@ export function Ring({
         <>
           <Drawing shapes={shapes} sides={sides} actions={actions} />
           <Messages shapes={shapes} selectedId={selectedMessageId} />
-          {isPaused && actions.onMessageClick !== undefined && (
-            <FocusTargets
-              messages={shapes.messages}
-              selectedId={selectedMessageId}
-              onMessageClick={actions.onMessageClick}
-            />
-          )}
+          {renderOverMessages?.(shapes.messages)}
         </>
       )}
     </div>
@@ -223,31 +217,6 @@ function lineLength([a, b]: Line): number {
 function findCrossedLinks({ layout, replicas }: RingShapes, line: Line): readonly Link[] {
   const group = layout.positions.filter((position) => sideOfLine(line, position) > 0).map(({ id }) => id);
   return linksIsolating(group, replicas.length);
-}
-
-interface FocusTargetsProps {
-  readonly messages: readonly MessageShape[];
-  readonly selectedId: string;
-  readonly onMessageClick: (messageKey: string) => void;
-}
-
-/** Invisible buttons over the messages, because canvas content cannot be focused. */
-function FocusTargets({ messages, selectedId, onMessageClick }: FocusTargetsProps): JSX.Element {
-  return (
-    <>
-      {messages.map(({ message, key, x, y }) => (
-        <button
-          key={key}
-          type="button"
-          class="grip"
-          style={{ transform: `translate(${x}px, ${y}px)` }}
-          aria-label={messageLabel(message)}
-          aria-pressed={selectedId === key}
-          onClick={() => onMessageClick(key)}
-        />
-      ))}
-    </>
-  );
 }
 
 /** The canvas that shows the animated shapes: messages and timer arcs. */

@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import type { ViewProps } from '../../page/views.ts';
+import { FocusTargets } from '../../ring/focus-targets.tsx';
 import { Ring } from '../../ring/ring.tsx';
 import type { Link } from '../../run/recording.ts';
 import { isCut } from '../../run/scene.ts';
@@ -13,20 +14,25 @@ export function Stage({ run }: ViewProps): JSX.Element {
     const cuts = scene?.cuts ?? [];
     run.setCutLinks(isCut(cuts, ...link) ? cuts.filter((cut) => cut.join() !== link.join()) : [...cuts, link]);
   };
+  const isPlaying = run.isPlaying.value;
+  const selectedId = run.selection.value;
+  const selectMessage = (key: string): void => {
+    run.pause();
+    run.selection.value = key;
+  };
   return (
     <Ring
       scene={scene === null || isShownAsText ? scene : withPendingWrites(scene, run.recording)}
       showsSideLabels={!isShownAsText}
-      selectedMessageId={run.selection.value}
-      isPaused={!run.isPlaying.value}
+      selectedMessageId={selectedId}
+      renderOverMessages={(messages) =>
+        isPlaying ? null : <FocusTargets messages={messages} selectedId={selectedId} onMessageClick={selectMessage} />
+      }
       onReplicaClick={(member) => (scene?.members[member - 1]?.up === true ? run.stop(member) : run.start(member))}
       onLinkClick={toggleLink}
       onCut={(links) => run.setCutLinks(links)}
       onHeal={() => run.setCutLinks([])}
-      onMessageClick={(key) => {
-        run.pause();
-        run.selection.value = key;
-      }}
+      onMessageClick={selectMessage}
     />
   );
 }
