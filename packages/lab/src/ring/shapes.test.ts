@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { listCoveredEntries } from '../../test/views/drawing.ts';
 import type { Link } from '../run/recording.ts';
 import type { InFlightMessage, Scene, SceneMember } from '../run/scene.ts';
 import { computeLayout } from './layout.ts';
@@ -260,4 +261,19 @@ test('on a phone, a message loses its label while that would cover a replica’s
   const roleY = (shapes[0]?.replicas[4]?.textY ?? 0) - 5;
   expect(labelled).not.toEqual([]);
   expect(labelled.filter(({ y }) => Math.abs(y - roleY) < 12)).toEqual([]);
+});
+
+const LONG_LOG = [11, 12, 13, 14, 15].map((index) => ({ index, term: 1, text: `x=${index}`, isCommitted: true }));
+
+test.each([3, 4, 5, 6, 7])('on a phone, none of %i replicas covers a log', (count) => {
+  const members = Array.from({ length: count }, (_, i) => createMember(i + 1, { log: LONG_LOG }));
+  for (const size of [PHONE, { ...PHONE, width: 328 }])
+    expect(listCoveredEntries(createScene({ members }), size)).toEqual([]);
+});
+
+test('a shortened log keeps the entry that the caption names', () => {
+  const log = LONG_LOG.map((entry) => ({ ...entry, isNamed: entry.index === 12 }));
+  const scene = createScene({ members: [1, 2, 3, 4, 5].map((id) => createMember(id, { log })) });
+  const { cells = [] } = ringShapes(scene, computeLayout(5, PHONE)).replicas[2] ?? {};
+  expect(cells.map(({ text }) => text)).toEqual(['…', 'x=12', '…', 'x=15']);
 });

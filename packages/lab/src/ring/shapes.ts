@@ -3,15 +3,7 @@
  * "ring"), and a network partition is drawn as a boundary between its sides.
  */
 import type { Link, Membership, MessageCategory, Read } from '../run/recording.ts';
-import {
-  type InFlightMessage,
-  isCut,
-  memberName,
-  nameIn,
-  type Scene,
-  type SceneMember,
-  termName,
-} from '../run/scene.ts';
+import { type InFlightMessage, isCut, nameIn, type Scene, type SceneMember, termName } from '../run/scene.ts';
 import { type ClientShape, clientShapes } from './clients.ts';
 import { chordEndpoints, type Layout, lerp, type Point, type ReplicaPosition } from './layout.ts';
 import { fractionToEdge, getPartitionBoundary, type PartitionBoundary } from './partition.ts';
@@ -26,6 +18,8 @@ export interface CellShape extends Point {
   /** `saved` means committed, and `waiting` means uncommitted. `ellipsis` stands for entries that do not fit. */
   readonly style: 'saved' | 'waiting' | 'lost' | 'ellipsis';
 }
+
+type UnplacedCell = Omit<CellShape, keyof Point>;
 
 export interface ReplicaShape extends ReplicaPosition {
   readonly name: string;
@@ -112,7 +106,7 @@ export interface RingShapes {
 
 /** With more labelled messages than this in flight, the labels are hidden. */
 const MAX_LABELS = 8;
-/** Maximum log entries shown, and maximum characters of each. */
+/** Maximum log entries shown, besides those that the caption names, and maximum characters of each. */
 const MAX_LOG_CELLS = 3;
 const MAX_CELL_LENGTH = 12;
 /**
@@ -125,9 +119,11 @@ const STATE_TEXT_LIMITS = { beside: { count: 4, length: 24 }, below: { count: 2,
  * rings.
  */
 const LOG_WIDTH_BELOW = { few: 118, many: 82 } as const;
-const ELLIPSIS = { text: '…', style: 'ellipsis', width: 12 } as const;
+const ELLIPSIS = { text: '…', style: 'ellipsis', width: 8 } as const;
 /** The width that a client occupies beside the first replica in a narrow picture. */
 const CLIENT_WIDTH = 44;
+/** How far the first replica's log must move down to pass below that client. */
+const BELOW_CLIENT_OFFSET = 27;
 /** Half the width of the role and term label under a replica. */
 const ROLE_HALF_WIDTH = 64;
 /** The height of a log entry in a narrow picture. A message's label is about as high. */
@@ -184,11 +180,11 @@ export function placeDescription(
 
 /** Whether the message's label would hide a role or a log entry. In a narrow picture, links run through both. */
 function coversReplicaText(
-  { x, y, label }: MessageShape,
+  { x, y, label, message }: MessageShape,
   replicas: readonly ReplicaShape[],
   { isNarrow }: Layout,
 ): boolean {
-  if (!isNarrow || label === '') return false;
+  if (!isNarrow || label === '' || message.isNamed === true) return false;
   const halfWidth = estimateHalfWidth(label);
   const overlaps = (cell: CellShape): boolean =>
     Math.abs(x - cell.x - cell.width / 2) < halfWidth + cell.width / 2 &&
@@ -250,19 +246,23 @@ function replicaShape(
   const { name, isByzantine, log, paused, role, term, votes, read, pendingWrite } = member;
   const bubble = pendingWrite === undefined ? read && (read.answer ?? 'x?') : `${pendingWrite} waits`;
   const style = memberStyle(member);
-  const { haloRadius } = layout;
+  const { haloRadius, isNarrow } = layout;
   const { side, x, y } = position;
   const isCandidate = role === 'candidate' || role === 'precandidate';
   const clampedX =
     scene.showsTerms === true ? Math.max(ROLE_HALF_WIDTH, Math.min(layout.width - ROLE_HALF_WIDTH, x)) : x;
-  const textX = side === 'below' ? clampedX : side === 'right' ? x + haloRadius + 18 : x - haloRadius - 18;
-  const logOffsetY = log.length > 0 ? 8 : 0;
-  const textY = side === 'below' ? y + haloRadius + 17 : y + 5 - logOffsetY;
+  const textOffsetX = haloRadius + (isNarrow ? 8 : 18);
+  const textX = side === 'below' ? clampedX : side === 'right' ? x + textOffsetX : x - textOffsetX;
+  // In a narrow picture, the first replica's log must end above its neighbours.
+  const logOffsetY = log.length === 0 ? 0 : isNarrow ? 20 : 8;
+  const textY = side === 'below' ? y + haloRadius + 15 : y + 5 - logOffsetY;
   const isRoleless = member.state !== undefined;
   const roleName = paused ? 'paused' : isRoleless && style === 'follower' ? '' : ROLES[style];
   const roleText = member.roleLabel || roleName + (isByzantine === true ? ', lies' : '');
   const { count, length } = STATE_TEXT_LIMITS[side === 'below' ? 'below' : 'beside'];
   const termText = `${termLabel} ${term}`;
+  const showsTerm = !isRoleless && (scene.showsTerms ?? !isNarrow);
+  const hasClients = scene.clients !== undefined;
   const action = style === 'stopped' ? 'start' : 'stop';
   return {
     ...position,
@@ -270,8 +270,9 @@ function replicaShape(
     style,
     isByzantine: isByzantine === true,
     isHighlighted: scene.highlightedMember === member.id,
-    role: roleText,
-    term: isRoleless || !(scene.showsTerms ?? !layout.isNarrow) ? '' : termText,
+    // Between the first replica and a client, only the term fits. The replica's shape still shows its role.
+    role: showsTerm && hasClients && isNarrow && side !== 'below' ? '' : roleText,
+    term: showsTerm ? termText : '',
     votes: isCandidate
       ? scene.members.map((voter, i) => voteShape(position, layout, i, scene, votes.includes(voter.id)))
       : null,
@@ -279,7 +280,7 @@ function replicaShape(
       bubble === undefined
         ? null
         : readShape(bubble, pendingWrite === undefined && read?.answer !== null, position, layout),
-    cells: cellShapes(log, { x: textX, y: textY + 11 }, side, layout, scene.clients !== undefined),
+    cells: cellShapes(log, { x: textX, y: textY + 11 }, side, layout, hasClients),
     stateLines: style === 'stopped' ? [] : (member.state ?? []).slice(0, count).map((line) => truncate(line, length)),
     anchor: side === 'below' ? 'middle' : side === 'right' ? 'start' : 'end',
     textX,
@@ -312,7 +313,7 @@ function readShape(
   return { x: clampedX, y: top, width, height, text, isAnswered, tip, tailBaseX };
 }
 
-/** Shows the newest entries that fit, after an ellipsis if there are more. */
+/** Shows the entries that the caption names, and the newest others that fit. An ellipsis stands for each gap. */
 function cellShapes(
   log: SceneMember['log'],
   corner: Point,
@@ -326,24 +327,25 @@ function cellShapes(
   const cellWidth = (text: string): number => Math.round(text.length * (isNarrow ? 6.6 : 7.4) + (isNarrow ? 11 : 14));
   const widthBelow = LOG_WIDTH_BELOW[positions.length > 5 ? 'many' : 'few'];
   const space = side === 'below' ? widthBelow : (side === 'right' ? width - corner.x : corner.x) - clientMargin;
-  const newestCells = log.slice(-MAX_LOG_CELLS).map(({ text, isCommitted, isLost }): Omit<CellShape, keyof Point> => {
-    const truncated = truncate(text, MAX_CELL_LENGTH);
-    return {
-      text: truncated,
-      style: isLost === true ? 'lost' : isCommitted ? 'saved' : 'waiting',
-      width: cellWidth(truncated),
-    };
-  });
-  const rowWidth = (row: typeof newestCells): number => row.reduce((sum, { width }) => sum + width + gap, -gap);
-  const rows = newestCells.map((_, i) =>
-    newestCells.length - i < log.length ? [ELLIPSIS, ...newestCells.slice(i)] : newestCells,
-  );
-  const cells = rows.find((row) => rowWidth(row) <= space) ?? (log.length === 0 ? [] : [ELLIPSIS]);
+  const rowWidth = (row: readonly UnplacedCell[]): number => row.reduce((sum, { width }) => sum + width + gap, -gap);
+  const buildRow = (newestCount: number): UnplacedCell[] => {
+    const isShown = (i: number): boolean => i >= log.length - newestCount || log[i]?.isNamed === true;
+    return log.flatMap(({ text: write, label = write, isCommitted, isLost }, i): UnplacedCell | [] => {
+      if (!isShown(i)) return i === 0 || isShown(i - 1) ? ELLIPSIS : [];
+      const text = truncate(label, MAX_CELL_LENGTH);
+      return { text, style: isLost === true ? 'lost' : isCommitted ? 'saved' : 'waiting', width: cellWidth(text) };
+    });
+  };
+  let newestCount = MAX_LOG_CELLS;
+  let cells = buildRow(newestCount);
+  while (newestCount > 0 && rowWidth(cells) > space) cells = buildRow(--newestCount);
   const usedWidth = rowWidth(cells);
   const centred = Math.max(0, Math.min(width - usedWidth, corner.x - usedWidth / 2));
   let x = side === 'right' ? corner.x : side === 'left' ? corner.x - usedWidth : centred;
+  // Named entries may need more room than there is beside a client. They then pass below it.
+  const y = corner.y + (clientMargin > 0 && side !== 'below' && usedWidth > space ? BELOW_CLIENT_OFFSET : 0);
   return cells.map((cell) => {
-    const shape = { ...cell, x, y: corner.y };
+    const shape = { ...cell, x, y };
     x += cell.width + gap;
     return shape;
   });
@@ -450,11 +452,6 @@ function messageShape(
 /** Names one copy of a message, for the selection. */
 export function messageKey({ id, copyIndex }: InFlightMessage): string {
   return copyIndex === 0 ? `${id}` : `${id}.${copyIndex}`;
-}
-
-/** Returns the screen reader label of a message. */
-export function messageLabel({ from, to, label, kind }: InFlightMessage): string {
-  return `Message from ${memberName(from)} to ${memberName(to)}: ${label || kind}`;
 }
 
 function ringLabel({ members, cuts }: Scene): string {
