@@ -56,7 +56,8 @@ function labelMessage(message: RaftMessage, sender: MemberState, receiver: Membe
     case 'requestVote':
       return { label: message.preVote ? 'may I?' : 'vote?', category: 'ask' };
     case 'voteReply':
-      return message.granted ? { label: 'yes', category: 'yes' } : { label: 'no', category: 'no' };
+      if (!message.granted) return { label: 'no', category: 'no' };
+      return { label: message.preVote ? 'you may' : 'yes', category: 'yes' };
     case 'suspectVoteReply':
       return { label: 'if all agree', category: 'yes' };
     case 'append': {
