@@ -26,7 +26,7 @@ function OutageStage({ run: { viewState } }: ViewProps): JSX.Element {
           {...fleetResult.value}
           {...size.value}
           atMs={parseCursorMs(viewState.value)}
-          previousRunLabel="on time, previous settings"
+          previousRunLabel="in time, previous settings"
           onTimeChange={(ms) => (viewState.value = formatViewState(parseSettings(viewState.value), ms))}
         />
       )}

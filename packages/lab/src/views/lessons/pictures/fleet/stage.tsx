@@ -18,7 +18,7 @@ function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
   return (
     <div class="picture curves" ref={elementRef}>
       {size.value.width > 0 && (
-        <Chart {...frame} {...size.value} maxRequestRate={MAX_REQUEST_RATE} previousRunLabel="on time, previous run" />
+        <Chart {...frame} {...size.value} maxRequestRate={MAX_REQUEST_RATE} previousRunLabel="in time, previous run" />
       )}
     </div>
   );
