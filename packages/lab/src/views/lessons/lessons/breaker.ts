@@ -94,9 +94,12 @@ export const breaker: PictureLesson<'calls'> = {
         ],
       },
       answerCues: [runUntil(8.6)],
-      explanation: say`One call, the probe, tests the service, and the others are still refused. The upper breaker sends six calls to learn the same thing, so its timeouts have risen from six to ten.`,
+      explanation: say`One call, the probe, tests the service, and the others are still refused. The upper breaker sends six calls to learn the same thing: its timeouts have risen from six to ten, and two calls still wait.`,
       figures: {
         'six calls': (frames) => [countSent(frames, UPPER_TRACK)],
+        'two calls still wait': (frames) => [
+          countAt(getTrack(frames, UPPER_TRACK), frames.end.atMs, 'call', 'waiting'),
+        ],
         'from six to ten': (frames) =>
           [frames.start, frames.end].map(({ atMs }) => countAt(getTrack(frames, UPPER_TRACK), atMs, 'call', 'failed')),
       },

@@ -116,9 +116,13 @@ export const retries: PictureLesson<'fleet'> = {
         ],
       },
       answerCues: [runToEnd],
-      explanation: say`After a first burst, about 880 calls a second arrive, so the service has time to clear the backlog. In good times, the budget changes nothing.`,
-      figures: { 'about 880': ({ end }) => [meanLoad(end, 12, 24)] },
+      explanation: say`After a first burst, the budget keeps calls and retries below the 1,000 a second that the service can answer, so the backlog clears. Now nothing fails, and there are 0 retries.`,
+      figures: {
+        'the 1,000 a second': () => [CAPACITY],
+        '0 retries': ({ end }) => [sampleAt(end, RUN_END_SECONDS).retries],
+      },
       claims: {
+        'the load stays below the capacity': ({ end }) => meanLoad(end, 12, 24) < CAPACITY,
         'there are no retries after recovery': ({ end }) => sampleAt(end, 50).retries < 10,
       },
     },

@@ -6,6 +6,7 @@ import type { ShownFrames } from '../lesson.ts';
 import { computeFrames } from './recordings.ts';
 import { buildScript } from './script.ts';
 import { STAGE_LOADERS } from './stages.ts';
+import { formatCounter, type Timeline } from './timeline/timeline.ts';
 
 const lessons = LESSONS.filter((lesson) => 'picture' in lesson);
 
@@ -29,6 +30,13 @@ describe.each(lessons.map((lesson) => [lesson.id, lesson] as const))('the lesson
       step.question.options.filter(([, , explanation]) => explanation === undefined),
       'Each wrong answer needs an explanation',
     ).toEqual(correctOptions);
+    const counters = (frames as Partial<Timeline>[]).flatMap(({ tracks = [], atMs = 0 }) =>
+      tracks.flatMap((track) => track.counters.map((counter) => formatCounter(track, atMs, counter))),
+    );
+    expect(
+      counters.filter((text) => /^1 \w+s /.test(text)),
+      'A count of 1 needs a singularText',
+    ).toEqual([]);
     // Frames must be cloneable, because the page gets them from a worker.
     expect(structuredClone(frames)).toEqual(frames);
     const { frameMs } = await STAGE_LOADERS[lesson.picture]();

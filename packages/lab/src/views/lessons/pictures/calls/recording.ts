@@ -138,7 +138,7 @@ function simulateHerd({ growth, jitter, seed }: HerdSetting): TrackResult {
     calls,
     counters: [
       { kind: 'call', outcome: 'answered', text: `of ${HERD.clients} clients got a response` },
-      { kind: 'call', outcome: 'failed', text: 'calls failed' },
+      { kind: 'call', outcome: 'failed', text: 'calls failed', singularText: 'call failed' },
     ],
   };
 }
@@ -259,12 +259,12 @@ function simulateShop({ workers, reviewLimit = Infinity, fault }: ShopSetting): 
     ],
     calls,
     counters: [
-      { kind: 'payment', outcome: 'answered', text: 'payments done' },
-      { kind: 'payment', outcome: 'rejected', text: 'payments refused' },
+      { kind: 'payment', outcome: 'answered', text: 'payments done', singularText: 'payment done' },
+      { kind: 'payment', outcome: 'rejected', text: 'payments refused', singularText: 'payment refused' },
       fault === 'hangs'
-        ? { kind: 'review', outcome: 'waiting', text: 'reviews waiting' }
-        : { kind: 'review', outcome: 'answered', text: 'reviews done' },
-      { kind: 'review', outcome: 'rejected', text: 'reviews refused' },
+        ? { kind: 'review', outcome: 'waiting', text: 'reviews waiting', singularText: 'review waiting' }
+        : { kind: 'review', outcome: 'answered', text: 'reviews done', singularText: 'review done' },
+      { kind: 'review', outcome: 'rejected', text: 'reviews refused', singularText: 'review refused' },
     ],
   };
 }

@@ -183,7 +183,7 @@ function traceSeed(test: Test, seed: number): { readonly track: Track; readonly 
   };
   const rowGroups = [{ name: 'writes', rowCount: CLIENTS }];
   const counters = [
-    { kind: 'call', outcome: 'answered', text: 'writes saved' },
+    { kind: 'call', outcome: 'answered', text: 'writes saved', singularText: 'write saved' },
     { kind: 'call', outcome: 'failed', text: 'not confirmed' },
   ] as const;
   return {

@@ -2,7 +2,7 @@ import type { JSX } from 'preact';
 import { useSize } from '../../../../page/size.ts';
 import type { Stage } from '../pictures.ts';
 import { type Label, type TrackShapes, trackShapes } from './shapes.ts';
-import { countAt, statesAt, type Timeline, type Track } from './timeline.ts';
+import { formatCounter, statesAt, type Timeline, type Track } from './timeline.ts';
 import './timeline.css';
 
 export const stage: Stage<'calls'> = { Picture, frameMs: 60 };
@@ -34,12 +34,12 @@ function TrackTimeline({ track, timeline }: { readonly track: Track; readonly ti
     <div class="timeline">
       <p class="heading">
         <b>{track.title}</b>
-        {track.counters.map(({ kind, outcome, text }) => (
-          <span key={text}>
-            <i class={`sign ${kind} ${outcome}`} aria-hidden="true">
-              {outcome === 'rejected' && '×'}
+        {track.counters.map((counter) => (
+          <span key={counter.text}>
+            <i class={`sign ${counter.kind} ${counter.outcome}`} aria-hidden="true">
+              {counter.outcome === 'rejected' && '×'}
             </i>
-            {countAt(track, atMs, kind, outcome)} {text}
+            {formatCounter(track, atMs, counter)}
           </span>
         ))}
         {verdict !== undefined && verdict.atMs <= atMs && (

@@ -29,6 +29,8 @@ export interface CallCounter {
   readonly kind: Call['kind'];
   readonly outcome: Outcome | 'waiting';
   readonly text: string;
+  /** The text for a count of 1, if it differs. */
+  readonly singularText?: string;
 }
 
 export interface Track {
@@ -63,6 +65,16 @@ export function lostWritesAt({ calls, verdict }: Track, atMs: number): Call[] {
 
 export function countAt(track: Track, atMs: number, kind: Call['kind'], outcome: CallCounter['outcome']): number {
   return callsAt(track, atMs).filter((call) => call.kind === kind && call.outcome === outcome).length;
+}
+
+/** Returns a counter as the track's heading shows it, such as "1 review waiting". */
+export function formatCounter(
+  track: Track,
+  atMs: number,
+  { kind, outcome, text, singularText = text }: CallCounter,
+): string {
+  const count = countAt(track, atMs, kind, outcome);
+  return `${count} ${count === 1 ? singularText : text}`;
 }
 
 /** Returns a band's states up to `atMs`. */
