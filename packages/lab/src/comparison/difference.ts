@@ -1,7 +1,7 @@
 /** Finds the first visible event that occurs in only one of two side-by-side runs. */
 import type { SentenceParts } from '../ring/names.tsx';
 import { type ClientOperation, formatKeyValue, listOperations } from '../run/client-operations.ts';
-import { latestAt, type MemberState, type Recording } from '../run/recording.ts';
+import { latestAt, type MemberState, type RecordedMessage, type Recording } from '../run/recording.ts';
 
 /** Two runs with the same clients and faults. The replicas follow a protocol rule in one and break it in the other. */
 export interface RunPair<Value> {
@@ -15,18 +15,26 @@ export interface Difference {
   readonly sentence: SentenceParts;
   /** The replica that acts differently, or 0. */
   readonly member: number;
+  /** If the replica replies differently to a candidate, that candidate. */
+  readonly receiver: number | undefined;
   /** If a client gets a different response, the 0-based index of its request; otherwise null. */
   readonly requestIndex: number | null;
 }
 
 /** A visible event of a run. */
-interface VisibleEvent {
+export interface VisibleEvent {
+  /** `saved` is a commit, or its acknowledgement to the client. `yes` and `no` are replies to a candidate. */
+  readonly type: 'response' | 'saved' | 'elected' | 'stepDown' | 'yes' | 'no' | 'append' | 'repeat';
   readonly atUs: number;
   /** The time at which the event is easiest to see in the picture, if that is later than `atUs`. */
   readonly displayAtUs?: number;
   /** What the event is about, such as one request. Events are matched across the two runs by this key. */
   readonly matchKey: string;
   readonly member: number;
+  /** The candidate that gets a reply. */
+  readonly receiver?: number;
+  /** The write that is saved or appended, such as `x=1`. */
+  readonly write?: string;
   readonly requestIndex?: number;
   /** The grammatical subject of the sentence that describes the event. */
   readonly actor: SentenceParts;
@@ -37,32 +45,46 @@ interface VisibleEvent {
   readonly absentVerbPhrase: string;
 }
 
+/** Selects the events that a difference may be about. `run` is the run in which the event occurs. */
+export type EventFilter = (event: VisibleEvent, run: keyof RunPair<unknown>) => boolean;
+
 /**
- * Returns the first difference up to `untilUs`, or null. Two matching events count as the same if they are at most one
- * message latency apart, because breaking a rule shifts many events by a few milliseconds. Both recordings must
+ * Returns the first relevant difference up to `untilUs`, or null. Two matching events count as the same if they are at
+ * most one message latency apart, because breaking a rule shifts many events by a few milliseconds. Both recordings must
  * therefore extend a little beyond `untilUs`.
  */
-export function findFirstDifference(recordings: RunPair<Recording>, untilUs: number): Difference | null {
+export function findFirstDifference(
+  recordings: RunPair<Recording>,
+  untilUs: number,
+  isRelevant: EventFilter = () => true,
+): Difference | null {
   const memberCount = Math.min(recordings.withRule.memberCount, recordings.withoutRule.memberCount);
   const endUs = recordings.withoutRule.endReason === null ? Number.POSITIVE_INFINITY : recordings.withoutRule.endUs;
   const [withRule = [], withoutRule = []] = [recordings.withRule, recordings.withoutRule].map((recording) =>
     listVisibleEvents(recording).filter(({ atUs, member }) => atUs <= endUs && member <= memberCount),
   );
   const toleranceUs = initialLatencyUs(recordings.withRule);
+  // Responses and commits stay in the picture, so an earlier one in the other run is a counterpart, too.
   const findNearby = (event: VisibleEvent, others: readonly VisibleEvent[]): VisibleEvent[] =>
-    others.filter(({ matchKey, atUs }) => matchKey === event.matchKey && Math.abs(atUs - event.atUs) <= toleranceUs);
-  const firstUnmatched = (events: readonly VisibleEvent[], others: readonly VisibleEvent[]): VisibleEvent | undefined =>
-    events.find(
-      (event) => !findNearby(event, others).some(({ verbPhrase }) => verbPhrase.join() === event.verbPhrase.join()),
+    others.filter(
+      ({ matchKey, atUs, type }) =>
+        matchKey === event.matchKey &&
+        (type === 'response' || type === 'saved' ? atUs - event.atUs : Math.abs(atUs - event.atUs)) <= toleranceUs,
     );
-  const [onlyWith, onlyWithout] = [firstUnmatched(withRule, withoutRule), firstUnmatched(withoutRule, withRule)];
+  const isUnmatched = (event: VisibleEvent, others: readonly VisibleEvent[]): boolean =>
+    !findNearby(event, others).some(({ verbPhrase }) => verbPhrase.join() === event.verbPhrase.join());
+  const onlyWith = withRule.find((event) => isRelevant(event, 'withRule') && isUnmatched(event, withoutRule));
+  const onlyWithout = withoutRule.find((event) => isRelevant(event, 'withoutRule') && isUnmatched(event, withRule));
   const isInRunWithRule =
     (onlyWith?.atUs ?? Number.POSITIVE_INFINITY) < (onlyWithout?.atUs ?? Number.POSITIVE_INFINITY);
   const first = isInRunWithRule ? onlyWith : onlyWithout;
   if (first === undefined || first.atUs > untilUs) return null;
   const [counterpart] = findNearby(first, isInRunWithRule ? withoutRule : withRule);
   const displayAtUs = Math.max(...[first, counterpart ?? first].map((each) => each.displayAtUs ?? each.atUs));
-  const otherVerbPhrase = counterpart?.verbPhrase ?? [first.absentVerbPhrase];
+  // The violation that ends a run has a picture of its own, which must not cover an earlier difference.
+  const latestUs = Math.min(untilUs, Math.max(first.atUs, counterpart?.atUs ?? 0) < endUs ? endUs - 1 : endUs);
+  const otherVerbPhrase =
+    counterpart !== undefined && counterpart.atUs <= latestUs ? counterpart.verbPhrase : [first.absentVerbPhrase];
   const [preposition, secondPreposition] = isInRunWithRule ? ['With', 'without'] : ['Without', 'with'];
   const clause = [...first.actor, ' ', ...first.verbPhrase, first.detail ?? ''];
   const sentence = [
@@ -72,12 +94,11 @@ export function findFirstDifference(recordings: RunPair<Recording>, untilUs: num
     ...otherVerbPhrase,
     '.',
   ];
-  // The violation that ends a run has a picture of its own, which must not cover an earlier difference.
-  const latestUs = Math.min(untilUs, Math.max(first.atUs, counterpart?.atUs ?? 0) < endUs ? endUs - 1 : endUs);
   return {
     atUs: Math.min(displayAtUs, latestUs),
     sentence,
     member: first.member,
+    receiver: first.receiver,
     requestIndex: first.requestIndex ?? null,
   };
 }
@@ -119,7 +140,20 @@ function responseEvents(
   // visible.
   const displayAtUs = end.atUs + (f === 'read' ? Math.round(latencyUs / 2) : 0);
   const wording = { actor: ['a client'], verbPhrase: [verbPhrase], absentVerbPhrase: 'still waits' };
-  return [{ atUs: end.atUs, displayAtUs, matchKey: `request ${requestIndex}`, member: 0, requestIndex, ...wording }];
+  const type = f === 'write' && end.type === 'ok' ? 'saved' : 'response';
+  const write = `${key}=${String(value)}`;
+  return [
+    {
+      type,
+      write,
+      atUs: end.atUs,
+      displayAtUs,
+      matchKey: `request ${requestIndex}`,
+      member: 0,
+      requestIndex,
+      ...wording,
+    },
+  ];
 }
 
 /** Returns the events for elections won and entries committed. */
@@ -127,12 +161,20 @@ function decisionEvents({ markers, members, memberCount }: Recording): VisibleEv
   return markers.flatMap(({ atUs, type, member, text }): VisibleEvent[] => {
     const common = { atUs, member, actor: [member], matchKey: `${type} ${type === 'saved' ? text : member}` };
     if (type === 'saved')
-      return [{ ...common, verbPhrase: [`calls ${formatWrite(text)} saved`], absentVerbPhrase: 'does not' }];
+      return [
+        {
+          ...common,
+          type,
+          write: text,
+          verbPhrase: [`calls ${formatWrite(text)} saved`],
+          absentVerbPhrase: 'does not',
+        },
+      ];
     if (type !== 'elected') return [];
     const { votes = [], quorumRule } = latestAt(members[member] ?? [], atUs) ?? {};
     const tallyText =
       votes.length === 0 ? '' : ` with ${votes.length} of ${memberCount} ${quorumRule?.electedBy ?? 'vote'}s`;
-    return [{ ...common, verbPhrase: ['becomes the leader'], detail: tallyText, absentVerbPhrase: 'does not' }];
+    return [{ ...common, type, verbPhrase: ['becomes the leader'], detail: tallyText, absentVerbPhrase: 'does not' }];
   });
 }
 
@@ -140,25 +182,29 @@ function stepDownEvents(states: readonly MemberState[], member: number): Visible
   const stepDown = { matchKey: `resigns ${member}`, member, actor: [member], verbPhrase: ['stops leading'] };
   return states.flatMap(({ atUs, up, role }, i) =>
     up && role !== 'leader' && states[i - 1]?.role === 'leader'
-      ? [{ atUs, ...stepDown, absentVerbPhrase: 'does not' }]
+      ? [{ type: 'stepDown', atUs, ...stepDown, absentVerbPhrase: 'does not' }]
       : [],
   );
 }
 
+/** Whether a message grants or denies a vote, a pre-vote or a promise. */
+export function isVoteReply({ label, category }: RecordedMessage): boolean {
+  return label === category ? label === 'yes' || label === 'no' : label === 'you may';
+}
+
 /** Returns the granted and rejected votes. The picture shows each while its message is in flight. */
 function voteEvents({ messages, members }: Recording): VisibleEvent[] {
-  return messages.flatMap(({ from, to, label, category, sentUs, arrivesUs, lost }) => {
-    if (label !== category || (category !== 'yes' && category !== 'no')) return [];
+  return messages.filter(isVoteReply).map(({ from, to, label, sentUs, arrivesUs, lost }) => {
     const displayAtUs = Math.round((sentUs + (lost?.atUs ?? arrivesUs[0] ?? sentUs)) / 2);
-    const { role, quorumRule } = latestAt(members[to] ?? [], sentUs) ?? {};
-    // In Raft, "yes" is also the response to a pre-vote.
-    const isVote = label === 'yes' && role === 'candidate' && quorumRule?.electedBy !== 'promise';
+    const { quorumRule } = latestAt(members[to] ?? [], sentUs) ?? {};
+    const isVote = label === 'yes' && quorumRule?.electedBy !== 'promise';
     const wording = {
       actor: [from],
       verbPhrase: [isVote ? 'votes for ' : `says “${label}” to `, to],
       absentVerbPhrase: 'does not',
     };
-    return [{ atUs: sentUs, displayAtUs, matchKey: `reply ${from} ${to}`, member: from, ...wording }];
+    const type = label === 'no' ? 'no' : 'yes';
+    return { type, atUs: sentUs, displayAtUs, matchKey: `reply ${from} ${to}`, member: from, receiver: to, ...wording };
   });
 }
 
@@ -170,13 +216,20 @@ function appendEvents(states: readonly MemberState[], member: number): VisibleEv
       ({ index, text }) => text !== '' && !previousLog.some((entry) => entry.index === index && entry.text === text),
     );
     return added.map(({ index, text }) => {
-      const repeatSuffix = log.some((entry) => entry.text === text && entry.index < index) ? ' a second time' : '';
+      const isRepeat = log.some((entry) => entry.text === text && entry.index < index);
       const wording = {
         actor: [member],
-        verbPhrase: [`puts ${formatWrite(text)} into its log${repeatSuffix}`],
+        verbPhrase: [`puts ${formatWrite(text)} into its log${isRepeat ? ' a second time' : ''}`],
         absentVerbPhrase: 'does not',
       };
-      return { atUs, matchKey: `copy ${member} ${index}`, member, ...wording };
+      return {
+        type: isRepeat ? 'repeat' : 'append',
+        write: text,
+        atUs,
+        matchKey: `copy ${member} ${index}`,
+        member,
+        ...wording,
+      };
     });
   });
 }

@@ -82,7 +82,7 @@ async function findDivergenceUs(
   const untilUs = nowUs + MAX_WAIT_US;
   const withRule = await recordRun({ setup: comparedRuns.withRule.setup, changes, original: null }, untilUs);
   const withoutRule = await recordRun({ setup: comparedRuns.withoutRule.setup, changes, original: null }, untilUs);
-  const difference = findFirstDifference({ withRule, withoutRule }, untilUs);
+  const difference = findFirstDifference({ withRule, withoutRule }, untilUs, comparedRuns.isRelevant);
   if (difference !== null && difference.atUs >= nowUs) return difference.atUs;
   const problem =
     difference === null ? 'never differ' : `differ at ${difference.atUs} us (${difference.sentence.join('')})`;

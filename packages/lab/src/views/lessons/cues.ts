@@ -53,6 +53,15 @@ export function until(name: string, predicate: (scene: Scene) => boolean): Cue {
   return { type: 'event', name, find: (recording, afterUs) => findFirstMatch(recording, afterUs, predicate) };
 }
 
+/** Waits until this voter sends its vote to the candidate. */
+export function untilVoteSent(voter: number, candidate: number): Cue {
+  const find = ({ messages }: Recording, afterUs: number): number | null =>
+    messages.find(
+      ({ from, to, label, sentUs }) => from === voter && to === candidate && label === 'yes' && sentUs > afterUs,
+    )?.sentUs ?? null;
+  return { type: 'event', name: `${memberName(voter)} votes for ${memberName(candidate)}`, find };
+}
+
 /** Waits until these followers' acknowledgements have reached the leader. */
 export function untilAcknowledged(leader: number, followers: readonly number[]): Cue {
   const name = `${followers.map(memberName).join(' and ')} confirm their copies to ${memberName(leader)}`;

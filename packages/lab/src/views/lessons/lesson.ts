@@ -5,7 +5,7 @@
  * picture, from `pictures/`.
  */
 
-import type { RunPair } from '../../comparison/difference.ts';
+import type { EventFilter, RunPair } from '../../comparison/difference.ts';
 import type { SentenceParts } from '../../ring/names.tsx';
 import type { Change } from '../../run/changes.ts';
 import type { Recording } from '../../run/recording.ts';
@@ -104,7 +104,10 @@ export interface Step extends BaseStep<Cue, Observation> {
    * other run gets the same changes at the same times. A `difference` cue waits for the first difference
    * between the two.
    */
-  readonly comparedRuns?: RunPair<{ readonly setup: Setup; readonly note: string }>;
+  readonly comparedRuns?: RunPair<{ readonly setup: Setup; readonly note: string }> & {
+    /** Selects the events that the difference may be about. Default: all. */
+    readonly isRelevant?: EventFilter;
+  };
 }
 
 /** A lesson that uses the cluster picture. */
@@ -114,6 +117,8 @@ export interface Lesson extends BaseLesson<Step> {
   readonly hasClients?: true;
   /** Whether the picture shows Raft terms or Paxos ballots. Set in each lesson that mentions them. */
   readonly showsTerms?: true;
+  /** Whether each log entry is drawn with its term. Set in a lesson that compares the terms of entries. */
+  readonly showsEntryTerms?: true;
 }
 
 /** The frames that the user has seen during a step with its own picture. */

@@ -2,8 +2,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { createTestRun } from '../../../test/engine/session.ts';
+import { COMPARED_SIZES, listComparisonFaults, listCoveredEntries, listUndrawn } from '../../../test/views/drawing.ts';
 import { expectTrueFigures } from '../../../test/views/lessons/figures.ts';
 import { findFirstDifference } from '../../comparison/difference.ts';
+import { buildFrame } from '../../comparison/frame.ts';
 import type { Size } from '../../page/size.ts';
 import { computeLayout } from '../../ring/layout.ts';
 import type { SentenceParts } from '../../ring/names.tsx';
@@ -63,7 +65,7 @@ const PICTURE_SIZES = [
 ] as const;
 
 /**
- * Checks that each replica shows its own log, with an ellipsis if truncated. Returns the text of every log cell and
+ * Checks that each replica shows its own log, with an ellipsis for each gap. Returns the text of every log cell and
  * speech bubble.
  */
 function checkLogsAndGetTexts(scene: Scene, size: Size): string[] {
@@ -72,14 +74,10 @@ function checkLogsAndGetTexts(scene: Scene, size: Size): string[] {
     computeLayout(scene.members.length, size, scene.clients !== undefined),
   );
   for (const { id, name, cells } of replicas) {
-    const log = member(scene, id).log.map((entry) => entry.text);
-    const isComplete = cells.length === log.length && cells[0]?.style !== 'ellipsis';
-    const expected = isComplete ? log : ['…', ...log.slice(log.length - cells.length + 1)];
+    const log = member(scene, id).log.map((entry) => `${entry.label ?? entry.text},`);
+    const pattern = cells.map(({ text, style }) => (style === 'ellipsis' ? '.+' : `${text},`)).join('');
     const where = `${name} in a picture of ${size.width} pixels`;
-    expect(
-      cells.map((cell) => cell.text),
-      where,
-    ).toEqual(expected);
+    expect(log.join(''), where).toMatch(new RegExp(`^${pattern}$`));
     expect(
       cells.filter(({ x, width }) => x < 0 || x + width > size.width),
       where,
@@ -136,12 +134,10 @@ describe.each(clusterLessons.map((lesson) => [lesson.id, lesson] as const))('the
           textsAtStart.join(),
           'No read result may be shown before the learner has answered the question',
         ).not.toMatch(/I get/);
-        for (const [value] of `${step.question.prompt}${toPlainText(step.explanation)}`
-          .replaceAll(/\s/g, '')
-          .matchAll(/x=\d/g)) {
-          const isInLog = end.members.some(({ log }) => log.some((entry) => entry.text === value));
-          if (isInLog) expect(textsAtEnd, `The step mentions ${value}`).toContain(value);
-        }
+        const question = `${toPlainText(step.caption)} ${step.question.prompt}`;
+        expect(listUndrawn(question, start, size), question).toEqual([]);
+        expect(listUndrawn(toPlainText(step.explanation), end, size)).toEqual([]);
+        if (size.width < 400) expect([start, end].flatMap((scene) => listCoveredEntries(scene, size))).toEqual([]);
         const readResult = end.members
           .map(({ id }) => readResultAt(sceneAt(recording, end.atUs, 0), id))
           .find((each) => each !== null);
@@ -171,13 +167,6 @@ describe.each(clusterLessons.map((lesson) => [lesson.id, lesson] as const))('the
   );
 });
 
-/** The size of each of the two side-by-side pictures, at the same window widths as `PICTURE_SIZES`. */
-const SIDE_BY_SIDE_SIZES = [
-  { width: 444, height: 450 },
-  { width: 306, height: 450 },
-  { width: 356, height: 300 },
-] as const;
-
 test('steps that compare two runs pause at the first difference and describe it', async () => {
   const summaries: Record<string, { difference: string; withRule: string; withoutRule: string }> = {};
   for (const [lesson, simulatedLesson] of simulatedLessons) {
@@ -191,15 +180,23 @@ test('steps that compare two runs pause at the first difference and describe it'
         getRecording(index) ?? expect.fail('each step has a recording'),
         await recordRun(plan, endUs),
       );
-      const { atUs, sentence } =
-        findFirstDifference(recordings, endUs) ?? expect.fail(`"${step.name}" has no difference`);
+      const difference =
+        findFirstDifference(recordings, endUs, step.comparedRuns.isRelevant) ??
+        expect.fail(`"${step.name}" has no difference`);
+      const { atUs, sentence } = difference;
       // A later step may show the consequences of a difference that an earlier step showed.
-      const wasShownEarlier = Object.values(summaries).some(({ difference }) => difference === toPlainText(sentence));
+      const wasShownEarlier = Object.values(summaries).some((each) => each.difference === toPlainText(sentence));
       if (!wasShownEarlier) expect([startUs, endUs], step.name).toContain(atUs);
       expect(recordings.withRule.endReason, step.name).toBe(null);
       const { withRule, withoutRule } = decorateRunPair(position, recordings, endUs);
-      for (const size of SIDE_BY_SIDE_SIZES)
-        for (const scene of [withRule, withoutRule]) checkLogsAndGetTexts(scene, size);
+      for (const size of COMPARED_SIZES) {
+        for (const scene of [withRule, withoutRule]) {
+          checkLogsAndGetTexts(scene, size);
+          expect(listCoveredEntries(scene, size), step.name).toEqual([]);
+        }
+        const { scenes } = buildFrame(decorateRunPair(position, recordings, atUs), difference, null);
+        expect(listComparisonFaults(toPlainText(sentence), scenes, size), step.name).toEqual([]);
+      }
       summaries[`${lesson.id}/${index + 1}`] = {
         difference: toPlainText(sentence),
         withRule: summarize(withRule),
@@ -210,9 +207,9 @@ test('steps that compare two runs pause at the first difference and describe it'
   expect(summaries).toMatchInlineSnapshot(`
     {
       "elections/4": {
-        "difference": "Without the rule, D votes for E; with the rule, it does not.",
+        "difference": "Without the rule, E becomes the leader with 2 of 5 votes; with the rule, it does not.",
         "withRule": "A leads",
-        "withoutRule": "A leads",
+        "withoutRule": "A leads, E leads",
       },
       "figure8/3": {
         "difference": "Without the rule, B calls x = 1 saved; with the rule, it does not.",

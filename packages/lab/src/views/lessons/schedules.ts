@@ -24,9 +24,9 @@ export const SCHEDULES: Readonly<Record<string, Schedule>> = JSON.parse(`{
 {"atUs":140131,"change":{"type":"stop","member":3}},
 {"atUs":363655,"change":{"type":"start","member":3}},
 {"atUs":425042,"change":{"type":"cut","links":[[4,1],[1,4],[4,2],[2,4],[4,3],[3,4],[5,1],[1,5],[5,2],[2,5],[5,3],[3,5]]}},
-{"atUs":594751,"change":{"type":"cut","links":[]}},
+{"atUs":600859,"change":{"type":"cut","links":[]}},
 {"atUs":648847,"change":{"type":"cut","links":[[1,3],[3,1],[1,4],[4,1],[1,5],[5,1],[2,3],[3,2],[2,4],[4,2],[2,5],[5,2]]}}
-] }], "steps": [[139131,278634],[279634,362655],[365655,424042],[450042,593751],[673847,836310]] },
+] }], "steps": [[139131,278634],[279634,362655],[365655,424042],[450042,599859],[673847,836310]] },
 "replication": { "runs": [{ "first": 0, "changes": [
 {"atUs":138400,"change":{"type":"write","member":1,"value":1}},
 {"atUs":138400,"change":{"type":"write","member":5,"value":2}},
@@ -51,10 +51,10 @@ export const SCHEDULES: Readonly<Record<string, Schedule>> = JSON.parse(`{
 {"atUs":343698,"change":{"type":"write","member":1,"value":1}},
 {"atUs":373698,"change":{"type":"stop","member":1}},
 {"atUs":373698,"change":{"type":"cut","links":[]}},
-{"atUs":527836,"change":{"type":"write","member":5,"value":2}},
-{"atUs":529836,"change":{"type":"cut","links":[[5,1],[1,5],[5,2],[2,5],[5,3],[3,5],[5,4],[4,5]]}},
-{"atUs":529836,"change":{"type":"stop","member":5}},
-{"atUs":529836,"change":{"type":"cut","links":[]}},
+{"atUs":526836,"change":{"type":"write","member":5,"value":2}},
+{"atUs":528836,"change":{"type":"cut","links":[[5,1],[1,5],[5,2],[2,5],[5,3],[3,5],[5,4],[4,5]]}},
+{"atUs":528836,"change":{"type":"stop","member":5}},
+{"atUs":528836,"change":{"type":"cut","links":[]}},
 {"atUs":575909,"change":{"type":"write","member":2,"value":3}},
 {"atUs":630373,"change":{"type":"cut","links":[[2,1],[1,2],[2,3],[3,2],[2,4],[4,2],[2,5],[5,2]]}},
 {"atUs":630373,"change":{"type":"stop","member":2}},
@@ -85,7 +85,7 @@ export const SCHEDULES: Readonly<Record<string, Schedule>> = JSON.parse(`{
 {"atUs":528836,"change":{"type":"cut","links":[]}},
 {"atUs":575909,"change":{"type":"write","member":2,"value":3}},
 {"atUs":676074,"change":{"type":"start","member":5}}
-] }], "steps": [[388698,526836],[544836,614064],[615064,629373],[1030391,1141508],[1030391,1141508],[630373,780385]] },
+] }], "steps": [[388698,511765],[543836,614064],[615064,629373],[1030391,1141508],[1030391,1141508],[630373,780385]] },
 "reads": { "runs": [{ "first": 0, "changes": [
 {"atUs":146602,"change":{"type":"write","member":3,"value":1}},
 {"atUs":218855,"change":{"type":"read","member":3}},

@@ -3,6 +3,7 @@
  * source. The descriptions are for beginners, so they say "saved" for "committed".
  */
 import type { FAULT_MIXES } from './scenarios/faults.ts';
+import type { Symptom } from './symptoms.ts';
 
 /** Protocols with bugs, in the order in which the view offers them. */
 export const ZOO_PROTOCOLS = ['raft', 'registers', 'paxos', 'pbft'] as const;
@@ -40,6 +41,10 @@ export interface ZooBug {
   readonly guarantee: Guarantee;
   /** The faults that the search injects to expose the bug. */
   readonly faults: FaultMix;
+  /** What the comparison with the bug-free run points at. */
+  readonly symptom: Symptom;
+  /** Whether the rule is about the terms or ballots of log entries, so that the story must show them. */
+  readonly comparesEntryTerms?: true;
 }
 
 const PAPERS: Readonly<Record<ZooProtocol, Paper>> = {
@@ -58,9 +63,10 @@ const RAFT_BUGS: readonly ZooBug[] = [
     rule: 'A replica votes only once in each term.',
     rationale: 'Two majorities always have a replica in common. If it votes only once, only one candidate can win.',
     section: '§5.2',
-    distractors: ['s1-half-elects', 'r3-compares-nothing', 'r2-acknowledged-before-durable'],
+    distractors: ['s1-half-elects', 'r3-compares-nothing', 's1-half-commits'],
     guarantee: 'one leader',
     faults: 'stops',
+    symptom: 'grants a vote',
   },
   {
     protocol: 'raft',
@@ -72,6 +78,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
     distractors: ['s1-half-elects', 'r1-commits-by-counting', 'r3-compares-nothing'],
     guarantee: 'one leader',
     faults: 'splitBrain',
+    symptom: 'grants a vote',
   },
   {
     protocol: 'raft',
@@ -83,6 +90,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
     distractors: ['r2-votes-again-in-a-term', 'r3-compares-nothing', 's1-half-commits'],
     guarantee: 'one leader',
     faults: 'cuts',
+    symptom: 'wins an election',
   },
   {
     protocol: 'raft',
@@ -94,6 +102,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
     distractors: ['s1-half-commits', 'r2-votes-again-in-a-term', 'r1-commits-by-counting'],
     guarantee: 'saved writes stay',
     faults: 'cuts',
+    symptom: 'grants a vote',
   },
   {
     protocol: 'raft',
@@ -105,6 +114,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
     distractors: ['r3-compares-nothing', 'r1-commits-by-counting', 's1-half-elects'],
     guarantee: 'saved writes stay',
     faults: 'cuts',
+    symptom: 'saves the write',
   },
   {
     protocol: 'raft',
@@ -116,17 +126,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
     distractors: ['r3-compares-nothing', 'r2-votes-again-in-a-term', 's1-half-elects'],
     guarantee: 'saved writes stay',
     faults: 'cuts',
-  },
-  {
-    protocol: 'raft',
-    id: 'r2-acknowledged-before-durable',
-    name: 'Confirms a write before its disk has it',
-    rule: 'A replica says that it has a write only when its disk has it.',
-    rationale: 'What is only in memory is gone when the power fails, although the leader has counted it as a copy.',
-    section: 'Figure 2',
-    distractors: ['r3-compares-nothing', 'r1-commits-by-counting', 'r2-votes-again-in-a-term'],
-    guarantee: 'saved writes stay',
-    faults: 'power',
+    symptom: 'saves the write',
   },
   {
     protocol: 'raft',
@@ -139,6 +139,8 @@ const RAFT_BUGS: readonly ZooBug[] = [
     distractors: ['s1-half-commits', 'r3-compares-nothing', 'r2-votes-again-in-a-term'],
     guarantee: 'saved writes stay',
     faults: 'Figure 8',
+    symptom: 'saves the write',
+    comparesEntryTerms: true,
   },
   {
     protocol: 'raft',
@@ -150,6 +152,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
     distractors: ['s1-half-commits', 's1-half-elects', 'r3-compares-nothing'],
     guarantee: 'reads are up to date',
     faults: 'cuts',
+    symptom: 'answers the last read',
   },
   {
     protocol: 'raft',
@@ -161,6 +164,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
     distractors: ['s1-half-commits', 's1-half-elects', 'r3-compares-nothing'],
     guarantee: 'reads are up to date',
     faults: 'cuts',
+    symptom: 'answers the last read',
   },
   {
     protocol: 'raft',
@@ -172,6 +176,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
     distractors: ['s1-half-commits', 's1-half-elects', 'r3-compares-nothing'],
     guarantee: 'reads are up to date',
     faults: 'successors',
+    symptom: 'answers the last read',
   },
 ];
 
@@ -186,6 +191,7 @@ const REGISTER_BUGS: readonly ZooBug[] = [
     distractors: ['g1-counts-only-the-reached', 's4-orders-by-wall-clock', 'g5-unknown-reported-as-failed'],
     guarantee: 'reads are up to date',
     faults: 'cuts',
+    symptom: 'answers the earlier request',
   },
   {
     protocol: 'registers',
@@ -197,18 +203,7 @@ const REGISTER_BUGS: readonly ZooBug[] = [
     distractors: ['g2-reads-without-write-back', 's4-orders-by-wall-clock', 'g5-unknown-reported-as-failed'],
     guarantee: 'reads are up to date',
     faults: 'isolation',
-  },
-  {
-    protocol: 'registers',
-    id: 'g1-counts-hints',
-    name: 'Counts notes for absent replicas',
-    rule: 'A note (hint) kept for an absent replica does not count as that replica’s copy.',
-    rationale: 'A read asks a majority of the replicas. It does not see the notes kept elsewhere.',
-    section: '§4.6',
-    paper: { name: 'the Dynamo paper', url: 'https://doi.org/10.1145/1294261.1294281' },
-    distractors: ['g2-reads-without-write-back', 's4-orders-by-wall-clock', 'g5-unknown-reported-as-failed'],
-    guarantee: 'reads are up to date',
-    faults: 'cuts',
+    symptom: 'answers the earlier request',
   },
   {
     protocol: 'registers',
@@ -221,6 +216,7 @@ const REGISTER_BUGS: readonly ZooBug[] = [
     distractors: ['g2-reads-without-write-back', 'g1-counts-only-the-reached', 'g5-unknown-reported-as-failed'],
     guarantee: 'reads are up to date',
     faults: 'clocks',
+    symptom: 'omits the write',
   },
   {
     protocol: 'registers',
@@ -233,6 +229,7 @@ const REGISTER_BUGS: readonly ZooBug[] = [
     distractors: ['g2-reads-without-write-back', 'g1-counts-only-the-reached', 's4-orders-by-wall-clock'],
     guarantee: 'answers are true',
     faults: 'cuts',
+    symptom: 'answers the earlier request',
   },
 ];
 
@@ -248,6 +245,8 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     distractors: ['m1-promise-omits-the-chosen', 'm5-accepted-for-promised', 's1-half-chooses'],
     guarantee: 'saved writes stay',
     faults: 'successors',
+    symptom: 'omits the write',
+    comparesEntryTerms: true,
   },
   {
     protocol: 'paxos',
@@ -259,6 +258,7 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     distractors: ['m4-last-answer-wins', 'm5-accepted-for-promised', 's1-half-chooses'],
     guarantee: 'saved writes stay',
     faults: 'cuts',
+    symptom: 'omits the write',
   },
   {
     protocol: 'paxos',
@@ -271,6 +271,7 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     distractors: ['m4-last-answer-wins', 's1-half-chooses', 'm8-reads-before-the-opening'],
     guarantee: 'saved writes stay',
     faults: 'splitBrain',
+    symptom: 'accepts the write from an old leader',
   },
   {
     protocol: 'paxos',
@@ -282,6 +283,7 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     distractors: ['m4-last-answer-wins', 'm1-promise-omits-the-chosen', 'm5-accepted-for-promised'],
     guarantee: 'saved writes stay',
     faults: 'splitBrain',
+    symptom: 'saves the write',
   },
   {
     protocol: 'paxos',
@@ -294,6 +296,7 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     distractors: ['m5-accepted-for-promised', 's1-half-chooses', 'm8-reads-before-the-opening'],
     guarantee: 'reads are up to date',
     faults: 'splitBrain',
+    symptom: 'answers the last read',
   },
   {
     protocol: 'paxos',
@@ -306,6 +309,7 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     distractors: ['m8-reads-without-a-majority', 's1-half-chooses', 'm4-last-answer-wins'],
     guarantee: 'reads are up to date',
     faults: 'splitBrain',
+    symptom: 'answers the last read',
   },
 ];
 
@@ -320,6 +324,7 @@ const PBFT_BUGS: readonly ZooBug[] = [
     distractors: ['b9-believes-the-first-reply', 'b11-reads-without-order', 'b7-executes-repeats'],
     guarantee: 'replicas agree',
     faults: 'a liar',
+    symptom: 'saves the write',
   },
   {
     protocol: 'pbft',
@@ -331,6 +336,7 @@ const PBFT_BUGS: readonly ZooBug[] = [
     distractors: ['b1-two-thirds-are-a-quorum', 'b11-reads-without-order', 'b7-executes-repeats'],
     guarantee: 'answers are true',
     faults: 'a liar',
+    symptom: 'answers the last read',
   },
   {
     protocol: 'pbft',
@@ -342,6 +348,7 @@ const PBFT_BUGS: readonly ZooBug[] = [
     distractors: ['b1-two-thirds-are-a-quorum', 'b9-believes-the-first-reply', 'b7-executes-repeats'],
     guarantee: 'reads are up to date',
     faults: 'cuts',
+    symptom: 'answers the last read',
   },
   {
     protocol: 'pbft',
@@ -353,6 +360,7 @@ const PBFT_BUGS: readonly ZooBug[] = [
     distractors: ['b1-two-thirds-are-a-quorum', 'b9-believes-the-first-reply', 'b11-reads-without-order'],
     guarantee: 'reads are up to date',
     faults: 'cuts',
+    symptom: 'repeats the write',
   },
 ];
 

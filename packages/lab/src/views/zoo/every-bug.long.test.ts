@@ -1,13 +1,24 @@
 /** Finds a failing run for each injected bug, as the Zoo view does, and checks the view's captions and pictures. */
 import { isFullRun } from '@polder/test-support/seeds';
 import { describe, expect, test } from 'vitest';
+import {
+  COMPARED_SIZES,
+  drawScene,
+  listComparisonFaults,
+  listCoveredEntries,
+  listUndrawn,
+} from '../../../test/views/drawing.ts';
 import { findFalseDifference, listFalseSentences } from '../../../test/views/zoo/claims.ts';
 import { findFailingRun } from '../../../test/views/zoo/failing.ts';
+import { buildFrame } from '../../comparison/frame.ts';
 import { toPlainText } from '../../ring/names.tsx';
 import type { Recording } from '../../run/recording.ts';
 import { sceneAt } from '../../run/scene.ts';
+import { displaySceneAt } from '../../run/store.ts';
 import { ZOO_BUGS } from './bugs.ts';
 import { decorateRunPair } from './scenes.ts';
+import { stepText } from './steps.ts';
+import type { Symptom } from './symptoms.ts';
 
 type FailingRun = Awaited<ReturnType<typeof findFailingRun>>;
 
@@ -42,9 +53,85 @@ function expectClientReportsLoss({ seed, recording, steps, drawnSceneAt, lastSte
   );
 }
 
-describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol, faults }) => {
-  let cachedRun: Promise<FailingRun> | null = null;
-  const getFirstFailingRun = (): Promise<FailingRun> => (cachedRun ??= findFailingRun(id));
+const SYMPTOM_SENTENCES: Readonly<Record<Symptom, RegExp>> = {
+  'grants a vote': /^Without the rule, \w votes for \w; with the rule, it says “no”/,
+  'wins an election': /^Without the rule, \w becomes the leader/,
+  'saves the write': /^Without the rule, .* x = \d+ (is )?saved;/,
+  'accepts the write from an old leader': /^Without the rule, \w puts x = \d+ into its log;/,
+  'repeats the write': /^Without the rule, \w puts x = \d+ into its log a second time;/,
+  'omits the write': /^With the rule, \w puts x = \d+ into its log;/,
+  'answers the earlier request': /^Without the rule, a client/,
+  'answers the last read': /^Without the rule, a client (reads|hears that x has no value)/,
+};
+
+describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol, faults, symptom, comparesEntryTerms }) => {
+  const cachedRuns: Promise<FailingRun>[] = [];
+  const getFailingRun = (i: number): Promise<FailingRun> =>
+    (cachedRuns[i] ??=
+      i === 0 ? findFailingRun(id) : getFailingRun(i - 1).then(({ seed }) => findFailingRun(id, seed)));
+  const getFirstFailingRun = (): Promise<FailingRun> => getFailingRun(0);
+
+  describe.each(isFullRun ? [0, 1, 2] : [0, 1])('failing run %i', (i) => {
+    test('draws what each step names, clear of the replicas and clients', async () => {
+      const { seed, steps, drawnSceneAt } = await getFailingRun(i);
+      const flaws = steps.flatMap((step) =>
+        COMPARED_SIZES.flatMap((size) => [
+          ...listUndrawn(toPlainText(stepText(step)), drawnSceneAt(step.atUs), size),
+          ...listCoveredEntries(drawnSceneAt(step.atUs), size),
+        ]),
+      );
+      expect(flaws, `seed ${seed}`).toEqual([]);
+    });
+
+    test('is drawn differently from the run with the rule, in what the caption names', async () => {
+      const { seed, steps, lastStep, compareRuns } = await getFailingRun(i);
+      const comparison = await compareRuns();
+      const { recordings, difference } = comparison;
+      // Without a difference, the view shows how both runs end.
+      const atUs = difference?.atUs ?? lastStep.atUs;
+      const sentence = toPlainText(difference?.sentence ?? []);
+      const { withRule, withoutRule } = recordings;
+      const plainScenes = { withRule: displaySceneAt(withRule, atUs), withoutRule: displaySceneAt(withoutRule, atUs) };
+      const { scenes } = buildFrame(decorateRunPair(plainScenes, steps, comparison), difference, null);
+      for (const size of COMPARED_SIZES) {
+        expect(listComparisonFaults(sentence, scenes, size), `seed ${seed}: ${sentence}`).toEqual([]);
+        expect(Object.values(scenes).flatMap((scene) => listCoveredEntries(scene, size))).toEqual([]);
+      }
+      if (difference !== null) expect(findFalseDifference(difference.sentence, scenes, recordings)).toBe(null);
+    });
+
+    // A later run may have diverged so early that only its end can be compared.
+    if (i < 2) {
+      test('differs in what the rule is about, and in a value that the last step names', async () => {
+        const { seed, lastStep, compareRuns } = await getFailingRun(i);
+        const { difference, requests } = await compareRuns();
+        const sentence = toPlainText(difference?.sentence ?? []);
+        expect(sentence, `seed ${seed}`).toMatch(SYMPTOM_SENTENCES[symptom]);
+        expect(toPlainText(stepText(lastStep))).toContain(/[xy] = \d+/.exec(sentence)?.[0] ?? '');
+        if (symptom.startsWith('answers')) {
+          const request = lastStep.operations.at(symptom === 'answers the last read' ? -1 : 0);
+          expect(requests[difference?.requestIndex ?? -1]).toEqual(request);
+        }
+      });
+    }
+
+    if (comparesEntryTerms) {
+      test('draws the terms of the lost write and of the entry that takes its place', async () => {
+        const { recording, steps, drawnSceneAt, lastStep } = await getFailingRun(i);
+        expect(listFalseSentences(recording, steps, drawnSceneAt)).toEqual([]);
+        const { atUs, detail } = steps.find(({ successor }) => successor) ?? expect.fail('no step has the new leader');
+        expect(drawnSceneAt(atUs).members.flatMap(({ log }) => log.filter(({ isLost }) => isLost))).toEqual([]);
+        const [lostTerm, rivalTerm] = toPlainText(detail).match(/[tb]\d+/g) ?? [];
+        for (const size of COMPARED_SIZES) {
+          const texts = drawScene(drawnSceneAt(atUs), size).replicas.flatMap(({ cells }) =>
+            cells.map(({ text }) => text),
+          );
+          expect(texts).toContain(`${lastStep.lostWrite} ${lostTerm}`);
+          expect(texts.map((text) => text.split(' ').at(-1))).toContain(rivalTerm);
+        }
+      });
+    }
+  });
 
   test('every sentence of its steps is true', async () => {
     const { seed, recording, steps, drawnSceneAt } = await getFirstFailingRun();
@@ -100,6 +187,6 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol, faults }) => {
   test('its first failing runs end with a read that misses an acknowledged write', async () => {
     const run = await getFirstFailingRun();
     expectClientReportsLoss(run);
-    if (isFullRun) expectClientReportsLoss(await findFailingRun(id, run.seed));
+    if (isFullRun) expectClientReportsLoss(await getFailingRun(1));
   });
 });

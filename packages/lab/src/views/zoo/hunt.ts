@@ -5,7 +5,6 @@
  */
 
 import { computed, effect, type ReadonlySignal, signal, untracked } from '@preact/signals';
-import { findFirstDifference } from '../../comparison/difference.ts';
 import { getOtherRecording } from '../../comparison/other-run.ts';
 import type { RunStore } from '../../run/store.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
@@ -21,6 +20,7 @@ import {
 import type { ComparisonState } from './scenes.ts';
 import { type Search, searchInWorkers } from './search.ts';
 import { buildSteps, findStepIndex, listRequests, type RunStep } from './steps.ts';
+import { compareRuns } from './symptoms.ts';
 import type { ShrunkRun } from './trials.ts';
 
 export interface FailingRun {
@@ -146,12 +146,8 @@ export class Hunt {
       const plan = { ...run.plan, setup: { ...run.setup.value, isBugDisabled: true } } as const;
       const withRule = getOtherRecording(run, plan, recording.endUs);
       if (withRule === null) return null;
-      const recordings = { withRule, withoutRule: recording };
-      return {
-        recordings,
-        difference: findFirstDifference(recordings, recording.endUs),
-        requests: listRequests(recording, failingRun),
-      };
+      const requests = listRequests(recording, failingRun);
+      return compareRuns(failingRun.bug.symptom, { withRule, withoutRule: recording }, this.keyEvents.value, requests);
     });
   }
 

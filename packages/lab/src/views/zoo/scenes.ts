@@ -1,6 +1,7 @@
 /** Adds client avatars and lost-write markers to the scenes (snapshots of the cluster) that the zoo view draws. */
 
 import type { Difference, RunPair } from '../../comparison/difference.ts';
+import { markLost, markNamedWrites, showEntryTerms } from '../../comparison/named-writes.ts';
 import {
   assignAvatars,
   type ClientOperation,
@@ -8,13 +9,35 @@ import {
   formatKeyValue,
   listOperations,
 } from '../../run/client-operations.ts';
-import type { Recording } from '../../run/recording.ts';
-import { markLost, type Scene, type SceneClient } from '../../run/scene.ts';
-import type { RunStep } from './steps.ts';
+import { entryKey, type LogEntry, latestAt, type Recording } from '../../run/recording.ts';
+import { isByzantineProtocol, type Scene, type SceneClient } from '../../run/scene.ts';
+import { findStepIndex, type RunStep, stepText } from './steps.ts';
 
-/** Adds the clients that the steps mention to a scene, and marks the lost write. */
-export function decorateScene(scene: Scene, steps: readonly RunStep[]): Scene {
-  return addClients(scene, steps, castOperations(scene, steps));
+/** Adds the clients and terms that the steps mention to a scene, and marks the named and the lost writes. */
+export function decorateScene(recording: Recording, scene: Scene, steps: readonly RunStep[]): Scene {
+  const marked = markNamedWrites(addTerms(recording, scene, steps), stepText(steps[findStepIndex(steps, scene.atUs)]));
+  return addClients(marked, steps, castOperations(scene, steps));
+}
+
+/**
+ * Shows the replicas' terms in Raft and Paxos, whatever the bug, so that they do not give the answer away. Also shows
+ * the entries whose terms the steps compare, including a no-op, which scenes otherwise omit.
+ */
+function addTerms(recording: Recording, scene: Scene, steps: readonly RunStep[]): Scene {
+  const keys = steps.flatMap(({ comparedEntries = [] }) => comparedEntries.map(entryKey));
+  const getLog = (id: number): readonly LogEntry[] => latestAt(recording.members[id] ?? [], scene.atUs)?.log ?? [];
+  const isCommitted = (entry: LogEntry): boolean =>
+    scene.members.some(
+      ({ id, commitIndex }) => entry.index <= commitIndex && getLog(id).map(entryKey).includes(entryKey(entry)),
+    );
+  const members = scene.members.map((member) => {
+    const noOps = getLog(member.id)
+      .filter((entry) => entry.text === '' && keys.includes(entryKey(entry)))
+      .map((entry) => ({ ...entry, isCommitted: isCommitted(entry) }));
+    return { ...member, log: [...member.log, ...noOps].sort((a, b) => a.index - b.index) };
+  });
+  const withTerms = { ...scene, members, ...(!isByzantineProtocol(scene) && { showsTerms: true }) };
+  return showEntryTerms(withTerms, (entry) => keys.includes(entryKey(entry)));
 }
 
 /** An operation, and the avatar that displays it. */
@@ -77,7 +100,10 @@ export function decorateRunPair(
   comparison: ComparisonState,
 ): RunPair<Scene> {
   const { recordings, difference, requests } = comparison;
-  const { withRule, withoutRule } = scenes;
+  const decorate = (run: keyof RunPair<Scene>): Scene =>
+    markNamedWrites(addTerms(recordings[run], scenes[run], highlightedSteps), stepText(highlightedSteps.at(-1)));
+  const withRule = decorate('withRule');
+  const withoutRule = decorate('withoutRule');
   const differingRequest = requests[difference?.requestIndex ?? -1];
   // At the end of the run, the steps already display the request, beside the one that it contradicts.
   const showsOnlyDifference =
@@ -98,7 +124,7 @@ export function decorateRunPair(
   return { withRule: { ...withRule, clients: sceneClients(withRule, matchingCast) }, withoutRule: decorated };
 }
 
-function isSameOperation(a: ClientOperation, b: ClientOperation): boolean {
+export function isSameOperation(a: ClientOperation, b: ClientOperation): boolean {
   return a.invokedAtUs === b.invokedAtUs && a.member === b.member && a.f === b.f && a.value === b.value;
 }
 

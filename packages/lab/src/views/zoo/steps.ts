@@ -7,8 +7,15 @@ import type { TracedViolation } from '@polder/core/simulation';
 import type { SentenceParts } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/partition.ts';
 import { type ClientOperation, formatKeyValue, listOperations } from '../../run/client-operations.ts';
-import { countUntil, latestAt, type MemberState, type Recording, type TimelineMarker } from '../../run/recording.ts';
-import { memberName, sceneAt } from '../../run/scene.ts';
+import {
+  countUntil,
+  type LogEntry,
+  latestAt,
+  type MemberState,
+  type Recording,
+  type TimelineMarker,
+} from '../../run/recording.ts';
+import { memberName, sceneAt, termName } from '../../run/scene.ts';
 import type { ZooBug } from './bugs.ts';
 
 interface StepText {
@@ -23,6 +30,10 @@ interface StepText {
 interface TimedStep extends StepText {
   readonly atUs: number;
   readonly operations: readonly ClientOperation[];
+  /** The first leader that is elected without the saved write, if this step introduces it. */
+  readonly successor?: { readonly member: number; readonly term: number };
+  /** The saved write and the successor's rival entry, if the text names their terms. */
+  readonly comparedEntries?: readonly LogEntry[];
 }
 
 export interface RunStep extends TimedStep {
@@ -51,7 +62,7 @@ interface Milestone {
 
 /** The metadata that a shared URL stores along with a run. */
 interface RunInfo {
-  readonly bug: Pick<ZooBug, 'guarantee'>;
+  readonly bug: Pick<ZooBug, 'guarantee' | 'comparesEntryTerms'>;
   /** The replica that received each request, in order. Older URLs list only some requests, up to the last read. */
   readonly receivers: readonly number[];
 }
@@ -75,7 +86,7 @@ export function buildSteps(recording: Recording, runInfo: RunInfo): readonly Run
   const { bug } = runInfo;
   const operations = listRequests(recording, runInfo);
   const lossSteps = bug.guarantee === 'saved writes stay' ? explainLossUntilRead(recording, operations) : null;
-  if (lossSteps !== null) return lossSteps;
+  if (lossSteps !== null) return bug.comparesEntryTerms ? addEntryTerms(recording, lossSteps) : lossSteps;
   const last = describeEnd(recording, violation, operations);
   const evidence = last.operations.length > 1 ? last.operations[0] : undefined;
   const steps = recording.markers.some(({ type }) => type === 'elected')
@@ -129,6 +140,36 @@ function explainLossUntilRead(recording: Recording, operations: readonly ClientO
     ),
   };
   return [...earlierSteps, lossStep, { ...end, isEnd: true, ...loss, operations: [read] }];
+}
+
+/**
+ * Adds the terms that decide against the lost write to the step that introduces the successor: the write's own, and that
+ * of the entry which the successor has brought from an earlier term. That entry is often a leader's no-op.
+ */
+function addEntryTerms(recording: Recording, steps: readonly RunStep[]): RunStep[] {
+  const lostWrite = steps.at(-1)?.lostWrite ?? '';
+  return steps.map((step) => {
+    const { successor, atUs } = step;
+    if (successor === undefined) return step;
+    const lost = recording.members
+      .flat()
+      .filter((state) => state.atUs < atUs)
+      .sort((a, b) => a.atUs - b.atUs)
+      .flatMap(({ log }) => log)
+      .findLast(({ text }) => text === lostWrite);
+    const rival = stateAt(recording, successor.member, atUs)?.log.findLast(
+      ({ index, term }) => index <= (lost?.index ?? 0) && term < successor.term,
+    );
+    if (lost === undefined || rival === undefined) return step;
+    const name = termName(sceneAt(recording, atUs, 0));
+    const from = ({ term }: LogEntry): string => `from ${name} ${term} (${name[0]}${term})`;
+    const rivalText = rival.text === '' ? 'an empty entry' : formatWrite(rival.text);
+    const detail = [
+      successor.member,
+      ` does not have ${formatWrite(lostWrite)} ${from(lost)}, but ${rivalText} ${from(rival)}.`,
+    ];
+    return { ...step, detail, comparedEntries: [lost, rival] };
+  });
 }
 
 /** Describes the replicas that halted because a leader contradicted their committed entries. */
@@ -229,14 +270,18 @@ function buildLeaderSteps(
     allMilestones.push({ atUs: evidence.end.atUs, leader: 0, committedWrites: [], read: evidence });
   }
   const commit = allMilestones.find(({ committedWrites }) => committedWrites.includes(lost));
+  const succession = allMilestones.find(
+    ({ leader, atUs }) =>
+      leader !== 0 && atUs > (commit?.atUs ?? endUs) && !findHolders(recording, lost, atUs).includes(leader),
+  );
   const milestones = selectMoments(
     allMilestones,
-    (each) => each === commit || each.read !== undefined || each.overwrittenWrite !== undefined,
+    (each) => each === commit || each === succession || each.read !== undefined || each.overwrittenWrite !== undefined,
   );
   let previousUs = 0;
   return milestones.map((milestone, i) => {
     const { leader, committedWrites, read, overwrittenWrite } = milestone;
-    const text = milestone === commit ? lost : committedWrites.at(-1);
+    const text = milestone === commit ? lost : milestone === succession ? undefined : committedWrites.at(-1);
     const write = operations.find(({ f, key, value }) => f === 'write' && `${key}=${String(value)}` === text);
     const answeredUs = write?.end?.type === 'ok' ? write.end.atUs : Number.POSITIVE_INFINITY;
     // Pause playback when the client gets its response, unless the next milestone comes first.
@@ -254,6 +299,9 @@ function buildLeaderSteps(
       const detail = leaderLacksWrite ? [leader, ` does not have ${formatWrite(lost)}.`] : introduction;
       return {
         ...step,
+        ...(milestone === succession && {
+          successor: { member: leader, term: stateAt(recording, leader, atUs)?.term ?? 0 },
+        }),
         title: `${memberName(leader)} leads`,
         headline: joinParts(faultParts, electionParts),
         detail,
@@ -288,6 +336,11 @@ function selectMoments<Moment extends { readonly atUs: number }>(
     .slice(1 - MAX_STEPS)
     .sort((a, b) => a.atUs - b.atUs)
     .filter(({ atUs }, i, all) => atUs !== all[i + 1]?.atUs);
+}
+
+/** Returns all that a step's caption says. */
+export function stepText(step: RunStep | undefined): SentenceParts {
+  return step === undefined ? [] : joinParts(step.headline, step.detail);
 }
 
 /** Returns the index of the first step at or after this time. */

@@ -2,13 +2,14 @@
 import './zoo.css';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
+import { markLost } from '../../comparison/named-writes.ts';
 import { RunComparison } from '../../comparison/run-comparison.tsx';
 import { ActionButton } from '../../page/action-button.tsx';
 import { useSize } from '../../page/size.ts';
 import type { ShownRun, View, ViewProps } from '../../page/views.ts';
 import { Sentence } from '../../ring/names.tsx';
 import { Ring } from '../../ring/ring.tsx';
-import { markLost, sceneAt } from '../../run/scene.ts';
+import { sceneAt } from '../../run/scene.ts';
 import { PROTOCOLS } from '../../run/setup.ts';
 import { displaySceneAt, type RunStore } from '../../run/store.ts';
 import { MembersTable } from '../cluster/members-table.tsx';
@@ -164,7 +165,8 @@ function AnswerReveal({ hunt, found: failingRun }: { readonly hunt: Hunt; readon
   const paper = findPaper(bug);
   const isOver = hunt.isOver.value;
   // The runs may first differ only at the violation itself, as is common with a stale read.
-  const divergesBeforeEnd = hunt.comparison.value?.difference?.atUs !== hunt.keyEvents.value.at(-1)?.atUs;
+  const endUs = hunt.keyEvents.value.at(-1)?.atUs ?? 0;
+  const divergesBeforeEnd = (hunt.comparison.value?.difference?.atUs ?? endUs) < endUs;
   // On a phone the user has scrolled down to reach the answers, and the two runs need the whole height.
   const verdict = useRef<HTMLParagraphElement>(null);
   const areRunsShown = hunt.comparison.value !== null;
@@ -223,12 +225,13 @@ function Stage({ run }: ViewProps): JSX.Element {
     return hunt.search.isWaiting.value ? <SeedStripView hunt={hunt} found={null} /> : <BugList hunt={hunt} />;
   // The comparison is shown only after the user has guessed, because the bug-free run would give the answer away.
   if (failingRun.guess !== '') return <Comparison run={run} found={failingRun} />;
+  const { recording } = run;
   const scene = run.scene.value;
   return (
     <div class="telling">
       <SeedStripView hunt={hunt} found={failingRun} />
       <div class="now-picture">
-        <Ring scene={scene === null ? null : decorateScene(scene, hunt.keyEvents.value)} />
+        <Ring scene={recording && scene && decorateScene(recording, scene, hunt.keyEvents.value)} />
       </div>
       <KeyEventList run={run} />
     </div>

@@ -233,6 +233,18 @@ const LOG_CLAIMS: readonly Claim<Moment>[] = [
   ['NAMES ha(?:s|ve) VALUE', (m, names, value) => m.listHolders(value).join() === parseIds(names).join()],
   ['(?:Now no|No) replica has VALUE', (m, value) => m.listHolders(value).length === 0],
   ['NAMES does not have VALUE', each((m, id, value) => m.countCopies(id, value) === 0)],
+  [
+    'NAMES does not have VALUE from \\w+ (\\d+) \\(\\w+\\), but (an empty entry|[xy] = \\d+) from \\w+ (\\d+) \\(\\w+\\)',
+    each((m, id, value, term, rival, rivalTerm) => {
+      const hasEntry = (state: MemberState | undefined, text: string, entryTerm: string): boolean =>
+        state?.log.some((entry) => entry.text === text && entry.term === Number(entryTerm)) === true;
+      return (
+        m.countCopies(id, value) === 0 &&
+        m.recording.members.flat().some((state) => hasEntry(state, toEntryText(value), term)) &&
+        hasEntry(m.getState(id), rival === 'an empty entry' ? '' : toEntryText(rival), rivalTerm)
+      );
+    }),
+  ],
   ['It counts as saved', (m) => m.ids.some((id) => m.listCommits(id, m.subject).length > 0)],
   [
     'VALUE arrives again, and is written a second time',
@@ -381,7 +393,7 @@ const DIFFERENCE_CLAIMS: readonly Claim<Moment>[] = [
   ['NAMES becomes the leader(?: with \\d of \\d \\w+)?', each((m, id) => m.isLeader(id))],
   ['NAMES stops leading', each((m, id) => !m.isLeader(id))],
   ['NAMES votes for NAMES', (m, from, to) => sends(m, from, 'yes', to)],
-  ['NAMES says “(\\w+)” to NAMES', sends],
+  ['NAMES says “(.+)” to NAMES', sends],
   [
     'NAMES puts VALUE into its log( a second time)?',
     each((m, id, value, again) => m.countCopies(id, value) > (again ? 1 : 0)),

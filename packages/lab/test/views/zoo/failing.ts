@@ -1,6 +1,5 @@
 /** Finds runs that expose a bug, and plays them in the engine, as the page does. */
 import { expect } from 'vitest';
-import { findFirstDifference } from '../../../src/comparison/difference.ts';
 import { sceneAt } from '../../../src/run/scene.ts';
 import type { Setup } from '../../../src/run/setup.ts';
 import { traceToSetup } from '../../../src/run/trace-link.ts';
@@ -8,6 +7,7 @@ import { loadBugScenario } from '../../../src/views/zoo/bug-scenario.ts';
 import { findBug, type ZooBug } from '../../../src/views/zoo/bugs.ts';
 import { type ComparisonState, decorateScene } from '../../../src/views/zoo/scenes.ts';
 import { buildSteps, listRequests } from '../../../src/views/zoo/steps.ts';
+import { compareRuns as compare } from '../../../src/views/zoo/symptoms.ts';
 import { runTrial, shrinkRun } from '../../../src/views/zoo/trials.ts';
 import { createTestRun } from '../../engine/session.ts';
 
@@ -32,17 +32,13 @@ export async function findFailingRun(id: string, afterSeed = 0) {
     const setup = await traceToSetup(shrunkRun.trace, null);
     const { recording, run, settle } = await playSetup(setup, 1e10);
     const steps = buildSteps(recording, { bug, receivers: shrunkRun.receivers });
-    const drawnSceneAt = (atUs: number) => decorateScene(sceneAt(recording, atUs, 0), steps);
+    const drawnSceneAt = (atUs: number) => decorateScene(recording, sceneAt(recording, atUs, 0), steps);
     const compareRuns = async (): Promise<ComparisonState> => {
       const recordings = {
         withRule: (await playSetup({ ...setup, isBugDisabled: true }, recording.endUs)).recording,
         withoutRule: recording,
       };
-      return {
-        recordings,
-        difference: findFirstDifference(recordings, recording.endUs),
-        requests: listRequests(recording, shrunkRun),
-      };
+      return compare(bug.symptom, recordings, steps, listRequests(recording, shrunkRun));
     };
     const lastStep = steps.at(-1) ?? expect.fail('the failure explanation has no steps');
     return { seed, recording, steps, drawnSceneAt, lastStep, compareRuns, run, settle };

@@ -4,6 +4,7 @@ import {
   heal,
   leadersWithQuorum,
   member,
+  messagesLabelled,
   runningIds,
   start,
   stop,
@@ -86,6 +87,8 @@ export const elections: Lesson = {
       figures: { 'Three of five': counts(quorum, replicas) },
       claims: {
         'A leads': ({ end }) => leadersWithQuorum(end).join() === '1',
+        'the replies to its first question are not drawn as votes': (observed) =>
+          messagesLabelled(observed, 'you may').length >= 2,
         'C has stopped': ({ end }) => runningIds(end).join() === '1,2,4,5',
       },
     },
@@ -123,6 +126,7 @@ export const elections: Lesson = {
       comparedRuns: {
         withRule: { setup: SETUP, note: 'a leader needs a majority' },
         withoutRule: { setup: { ...SETUP, bug: 's1-half-elects' }, note: 'two votes are enough' },
+        isRelevant: ({ type }) => type === 'elected',
       },
       introCues: [cutOff([D, E], 5), wait(25)],
       caption: say`The network is cut: no message reaches the other side. ${D} and ${E} do not hear ${A} any more.`,

@@ -16,6 +16,7 @@ import {
   untilElected,
   untilRunsDiverge,
   untilSaved,
+  untilVoteSent,
   votesFor,
   wait,
   write,
@@ -69,6 +70,7 @@ export const figure8: Lesson = {
   source: { paper: RAFT_PAPER, section: '§5.4.2 and Figure 8', file: 'packages/core/src/consensus/raft/rules.ts' },
   setup: SETUP,
   showsTerms: true,
+  showsEntryTerms: true,
   steps: [
     {
       name: 'Begun',
@@ -77,7 +79,13 @@ export const figure8: Lesson = {
       question: {
         prompt: 'Can E lead, although it lacks x = 1?',
         options: [
-          ['Yes, C and D vote for it', ({ end }) => member(end, E).role === 'leader'],
+          [
+            'Yes, C and D vote for it',
+            ({ end }) =>
+              [C, D].every((id) =>
+                end.messagesInFlight.some(({ from, to, label }) => from === id && to === E && label === 'yes'),
+              ),
+          ],
           [
             'No, only B can lead now',
             ({ end }) => member(end, B).role === 'leader',
@@ -85,23 +93,27 @@ export const figure8: Lesson = {
           ],
           [
             'No, they wait for A',
-            ({ end }) => end.members.every(({ role }) => role !== 'leader'),
+            ({ end }) => end.members.every(({ role }) => role === 'follower'),
             'Four replicas are running, and three votes are enough.',
           ],
         ],
       },
-      answerCues: E_LEADS,
+      answerCues: [untilVoteSent(C, E), wait(3)],
       explanation: say`${B} refuses, because its log is longer. But ${C}, ${D} and ${E} are three of five, and none of them has heard of x = 1.`,
       figures: { 'three of five': counts(lacking(1), replicas) },
       claims: {
         'only A and B have x = 1': ({ start: before }) => replicasWith(before, 1).join() === '1,2',
-        'C and D vote for E, and B does not': ({ end }) => votesFor(end, E) === '3,4,5',
+        'the picture shows that C and D vote for E, and B does not': ({ end }) =>
+          end.messagesInFlight
+            .map(({ from, to, label }) => `${from}${label}${to}`)
+            .sort()
+            .join() === '2no5,3yes5,4yes5',
       },
     },
     {
       name: 'Copied',
-      introCues: E_WRITES,
-      caption: say`${E} got x = 2, and stopped before it could pass that write on. So ${B}, ${C} and ${D} elect ${B}.`,
+      introCues: [...E_LEADS, ...E_WRITES],
+      caption: say`${E} led, got x = 2, and stopped before it could pass that write on. So ${B}, ${C} and ${D} elect ${B}.`,
       question: {
         prompt: 'What does B do with x = 1?',
         options: [
@@ -130,7 +142,7 @@ export const figure8: Lesson = {
       name: 'Still hollow',
       comparedRuns: COMPARED_RUNS,
       introCues: [],
-      caption: say`${B}, ${C} and ${D} have x = 1, a majority. But that write is from term 2, the second election, and ${B} leads in term 4.`,
+      caption: say`${B}, ${C} and ${D} have x = 1, a majority. But that write is from term 2 (t2), the second election, and ${B} leads in term 4.`,
       question: {
         prompt: 'Does B call x = 1 saved?',
         options: [

@@ -6,7 +6,7 @@ import { createPaxosOptions } from '../../../engine/paxos.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type WriteIndexes } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
-import { findLostValues, recordWrites, SINGLE_KEY_WORKLOAD, SLOW_DISKS, WRITE_ONLY_WORKLOAD } from './store.ts';
+import { findLostValues, recordWrites, SINGLE_KEY_WORKLOAD, WRITE_ONLY_WORKLOAD } from './store.ts';
 
 type Rules = NonNullable<PaxosSimulationOptions['bugHooks']>['rules'];
 
@@ -48,7 +48,6 @@ function createScenario(
     mayStop: true,
     clients: 5,
     latency: LATENCY,
-    ...(bug.faults === 'power' ? { diskSpeed: SLOW_DISKS } : {}),
     timeScaleUs: TIMING.electionTimeoutUs,
     thinkUs: TIMING.electionTimeoutUs,
   })

@@ -8,7 +8,7 @@ import { splitAppendsByTerm } from '../../../engine/split-appends.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type WriteIndexes } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
-import { findLostValues, recordWrites, SINGLE_KEY_WORKLOAD, SLOW_DISKS } from './store.ts';
+import { findLostValues, recordWrites, SINGLE_KEY_WORKLOAD } from './store.ts';
 
 /**
  * Raft without the dissertation's extensions, which would mask some of the bugs: no pre-vote, no leader stickiness, no
@@ -41,7 +41,6 @@ function createScenario(
     mayStop: true,
     clients: bug.guarantee === 'reads are up to date' ? 5 : 3,
     latency: LATENCY,
-    ...(bug.faults === 'power' ? { diskSpeed: SLOW_DISKS } : {}),
     timeScaleUs: TIMING.electionTimeoutUs * (bug.faults === 'Figure 8' ? 10 : 1),
     thinkUs: TIMING.electionTimeoutUs * 2,
   })
