@@ -67,9 +67,9 @@ describe.skipIf(lacksChromium)('the controls of the lessons and the zoo', () => 
 
   test('in the zoo, a double tap does not answer but a key does at once, and a phone shows how both runs end', async () => {
     const page = await open('#zoo', { ...SMALL_PHONE, reducedMotion: 'reduce' });
-    await page.getByText('Answers reads from its own copy').click();
+    await page.getByText('Votes twice in one election').click();
     await page.getByRole('button', { name: 'Find it' }).click();
-    await page.getByRole('button', { name: 'Somebody reads' }).click();
+    await page.getByRole('button', { name: 'D leads' }).click();
     const waitForClicks = await countClicks(page);
     const point = await findCentre(page.getByRole('button', { name: 'What happens next' }));
     const press = await createPointer(page, 'touch');
@@ -79,7 +79,7 @@ describe.skipIf(lacksChromium)('the controls of the lessons and the zoo', () => 
     await waitForClicks(2);
     expect(await page.locator('.verdict').count()).toBe(0);
     await page.keyboard.press('1');
-    await page.getByText('The first difference', { exact: true }).waitFor();
+    await page.getByText('The first difference that matters', { exact: true }).waitFor();
     await page.getByRole('button', { name: 'See how both worlds end' }).click();
     await page.getByText('In the end').waitFor();
     await expectBothRunsInView(page);

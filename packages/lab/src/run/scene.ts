@@ -212,15 +212,6 @@ export function sceneAt(recording: Recording, atUs: number, lingerUs: number): S
   };
 }
 
-/** Marks the copies of a write, such as `x=1`, as lost. */
-export function markLost(scene: Scene, text: string, onlyMember?: number): Scene {
-  const mark = (entry: SceneEntry): SceneEntry => (entry.text === text ? { ...entry, isLost: true } : entry);
-  const members = scene.members.map((member) =>
-    member.id === (onlyMember ?? member.id) ? { ...member, log: member.log.map(mark) } : member,
-  );
-  return { ...scene, members };
-}
-
 /** Whether the member is Byzantine at this time. A restart makes it honest again. */
 function isByzantine({ faults }: Recording, member: number, atUs: number): boolean {
   const isEquivocation = (fault: Fault): boolean => fault.type === 'control' && fault.command.type === 'equivocate';

@@ -2,11 +2,12 @@
  * Parses the user's position in the lessons from the URL. For example, `#lessons/quorums/2` is the second step of the
  * lesson "quorums".
  */
+import { markLost, markNamedWrites, showEntryTerms } from '../../comparison/named-writes.ts';
 import { formatAddress } from '../../run/address.ts';
 import { clientsAt, listOperations } from '../../run/client-operations.ts';
 import type { Plan } from '../../run/messages.ts';
 import type { Recording } from '../../run/recording.ts';
-import { markLost, type Scene, sceneAt } from '../../run/scene.ts';
+import { type Scene, sceneAt } from '../../run/scene.ts';
 import { LESSONS } from './catalog.ts';
 import type { Schedule } from './compute-schedule.ts';
 import type { AnyLesson, AnyPictureLesson, Lesson, Question, Step } from './lesson.ts';
@@ -108,7 +109,9 @@ export function decorateScene(
   const lostEntryText = step?.lostValue !== undefined && scene.atUs >= endUs ? `x=${step.lostValue}` : '';
   // Hide the read results at the replicas, because the clients' speech bubbles show them.
   const members = markLost(scene, lostEntryText).members.map(({ read: _read, ...member }) => member);
-  const decorated = { ...scene, members, showsTerms: lesson.showsTerms === true };
+  const text = step === null ? [] : scene.atUs < endUs ? [...step.caption, step.question.prompt] : step.explanation;
+  const marked = markNamedWrites({ ...scene, members, showsTerms: lesson.showsTerms === true }, text);
+  const decorated = showEntryTerms(marked, () => lesson.showsEntryTerms === true);
   if (lesson.hasClients !== true) return decorated;
   const receivers = findRun(lesson, schedule, index).plan.changes.flatMap(({ change }) =>
     change.type === 'write' || change.type === 'read' ? [change.member] : [],

@@ -65,7 +65,7 @@ function ComparisonStage({ run, position, comparedRuns }: ComparisonStageProps):
       : labelRecordings(recording, otherRecording);
   const recordedEndTimes = [recordings?.withRule.endUs, recordings?.withoutRule.endUs];
   const difference = useMemo(
-    () => recordings && findFirstDifference(recordings, endUs),
+    () => recordings && findFirstDifference(recordings, endUs, comparedRuns.isRelevant),
     [recording, otherRecording, ...recordedEndTimes],
   );
   // If the question comes before the runs diverge, showing the second run would hint at the answer.
