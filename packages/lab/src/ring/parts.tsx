@@ -134,8 +134,22 @@ function ReplicaDetails({
   // Text that is placed to the left or right of a replica is centred vertically.
   const rows = stateLines.length + (role === '' ? 0 : 1);
   const top = anchor === 'middle' ? textY : textY - ((rows - 1) * lineHeight) / 2;
+  // A cut can pass anywhere beside a replica, so the lines of its state lie on a ground of their own.
+  const groundWidth = Math.max(0, ...stateLines.map(({ length }) => length * lineHeight * 0.42 + 8));
+  const groundX =
+    anchor === 'middle' ? textX - groundWidth / 2 : anchor === 'end' ? textX + 4 - groundWidth : textX - 4;
   return (
     <g aria-hidden="true">
+      {groundWidth > 0 && (
+        <rect
+          class="state-ground"
+          x={groundX}
+          y={top - lineHeight}
+          width={groundWidth}
+          height={rows * lineHeight + 8}
+          rx="6"
+        />
+      )}
       <text class="role" x={textX} y={stateLines.length === 0 ? textY : top} text-anchor={anchor}>
         {role}
         {term !== '' && (

@@ -111,9 +111,9 @@ const MAX_LOG_CELLS = 3;
 const MAX_CELL_LENGTH = 12;
 /**
  * Limits on a replica's state text: the number of lines (`count`) and the characters per line (`length`). They depend
- * on whether the text is beside or below the replica.
+ * on the width of the picture.
  */
-const STATE_TEXT_LIMITS = { beside: { count: 4, length: 24 }, below: { count: 2, length: 13 } } as const;
+const STATE_TEXT_LIMITS = { wide: { count: 4, length: 24 }, narrow: { count: 2, length: 13 } } as const;
 /**
  * Width in pixels for the log entries under a replica: `few` for rings of up to five replicas, and `many` for larger
  * rings.
@@ -259,7 +259,7 @@ function replicaShape(
   const isRoleless = member.state !== undefined;
   const roleName = paused ? 'paused' : isRoleless && style === 'follower' ? '' : ROLES[style];
   const roleText = member.roleLabel || roleName + (isByzantine === true ? ', lies' : '');
-  const { count, length } = STATE_TEXT_LIMITS[side === 'below' ? 'below' : 'beside'];
+  const { count, length } = STATE_TEXT_LIMITS[isNarrow ? 'narrow' : 'wide'];
   const termText = `${termLabel} ${term}`;
   const showsTerm = !isRoleless && (scene.showsTerms ?? !isNarrow);
   const hasClients = scene.clients !== undefined;
