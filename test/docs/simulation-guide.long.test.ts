@@ -11,9 +11,8 @@ import { afterAll, describe, expect, test } from 'vitest';
 import type { AnyScenario } from '../system/stories.test-support.ts';
 
 const folder = join(root, 'test/dist/simulation-guide');
-const guide = ['a-service', 'a-protocol', 'with-a-cluster']
+const guide = ['a-service', 'a-protocol', 'a-workflow', 'with-a-cluster']
   .map((name) => readRepoFile(`docs/guides/testing-${name}.md`))
-  .concat(readRepoFile('docs/guides/workflows.md'))
   .join('');
 
 afterAll(() => rm(folder, { recursive: true, force: true }));
@@ -89,7 +88,7 @@ test('the ten-line test finds the lost update, and passes after the fix', async 
 });
 
 test('the workflow sleeps for a day and times out after a week, but not if only five days pass', async () => {
-  const [workflow = '', mail = '', source = ''] = extractBlocks('Test a workflow');
+  const [workflow = '', mail = '', source = ''] = extractBlocks('Let days pass');
   const load = (name: string, text: string) =>
     loadScenario(name, { 'expenses.js': workflow, 'mail.js': mail, 'expenses.scenario.js': text });
   const seeds = seedCount({ sample: 1, full: 5 });
