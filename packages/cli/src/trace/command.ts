@@ -5,14 +5,18 @@ import type { Terminal } from '../terminal.ts';
 import { type DiagramOptions, traceDiagram } from './diagram.ts';
 import { type QueryOptions, type Relation, traceChain, traceRelation } from './queries.ts';
 import { summarizeTraces } from './summary.ts';
-import { JOIN_ADVICE, type TraceOptions } from './trace-file.ts';
+import { describeIgnoredFiles, JOIN_ADVICE, type TraceOptions } from './trace-file.ts';
 
 const MAX_EVENT_LIMIT = 50_000;
 
 export function addTrace(program: Command, terminal: Terminal, setExitCode: (code: ExitCode) => void): void {
   const trace = program
     .command('trace')
-    .description('find causes and effects in event logs with vector clocks (ShiViz or JSON)');
+    .description('find causes and effects in event logs with vector clocks (ShiViz or JSON)')
+    .hook('preAction', (_, { args: [path = ''] }) => {
+      const warning = describeIgnoredFiles(path);
+      if (warning !== null) terminal.progress(warning);
+    });
   const summary = addFileCommand(trace, 'summary <file>')
     .description('count processes, messages and races, and check the clocks')
     .option('--json', 'print JSON')

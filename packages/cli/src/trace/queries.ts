@@ -1,5 +1,5 @@
 import { type EventId, type EventLog, type EventRanges, shortestChain } from '@polder/core/clocks';
-import { eventName, printableText } from '@polder/core/clocks/internal';
+import { eventName, formatLine, printableText } from '@polder/core/clocks/internal';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { formatTable } from '../terminal.ts';
 import { findEvent, readLog, type TraceOptions } from './trace-file.ts';
@@ -78,7 +78,7 @@ function formatEvents(log: EventLog, events: readonly EventId[]): string[] {
     return [
       eventName(event),
       event.kind ?? '',
-      event.line === 0 ? '' : `line ${event.line}`,
+      event.line === 0 ? '' : formatLine(event.line, event.file),
       printableText(event.data === undefined ? event.text : `${event.text} ${JSON.stringify(event.data)}`),
     ];
   });

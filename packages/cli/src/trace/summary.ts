@@ -1,5 +1,5 @@
 import type { EventLog, Trace } from '@polder/core/clocks';
-import { countRaces, directCauses, eventName, summarizeRaces } from '@polder/core/clocks/internal';
+import { countRaces, directCauses, eventName, formatLine, summarizeRaces } from '@polder/core/clocks/internal';
 import { ExitCode } from '../exit-code.ts';
 import { pluralize } from '../format-count.ts';
 import { formatTable } from '../terminal.ts';
@@ -21,8 +21,8 @@ export function summarizeTraces(
 
 function toJson({ label, result, skipped }: Trace): unknown {
   if (result.type === 'malformed') {
-    const { line, process, text, reason, found, expected } = result.problem;
-    return { label, valid: false, problem: { line, process, text, reason, found, expected }, skipped };
+    const { file, line, process, text, reason, found, expected } = result.problem;
+    return { label, valid: false, problem: { file, line, process, text, reason, found, expected }, skipped };
   }
   const { log } = result;
   const processes = log.processes.map((process) => ({ process, events: log.eventCount(process) }));
@@ -40,7 +40,9 @@ function toJson({ label, result, skipped }: Trace): unknown {
 function formatTrace(path: string, { label, result, skipped }: Trace, traceNumber: number): string {
   const lines = [label === '' ? `trace ${traceNumber}` : `trace ${traceNumber}: ${label}`];
   if (skipped.count > 0)
-    lines.push(`ignored ${skipped.count} lines that belong to no event, starting at line ${skipped.firstLine}`);
+    lines.push(
+      `ignored ${skipped.count} lines that belong to no event, starting at ${formatLine(skipped.firstLine, skipped.file)}`,
+    );
   if (result.type === 'malformed') return [...lines, formatClockProblem(path, result.problem)].join('\n');
   const { log } = result;
   const rows = log.processes.map((process) => [process, String(log.eventCount(process))]);

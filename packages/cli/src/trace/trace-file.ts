@@ -2,7 +2,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { readEventLogs } from '@polder/core/checkers/internal';
 import type { ClockProblem, EventId, EventLog, ShiVizPatterns, Trace } from '@polder/core/clocks';
-import { joinLogs } from '@polder/core/clocks/internal';
+import { printableText } from '@polder/core/clocks/internal';
 import { PolderError } from '@polder/core/internal';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { readNamedFile, readTextFile, STANDARD_INPUT } from '../files/text-file.ts';
@@ -11,6 +11,9 @@ import { readNamedFile, readTextFile, STANDARD_INPUT } from '../files/text-file.
 export const EVENT_LOG_EXTENSION = '.shiviz';
 /** GoVector writes a file with this suffix for each process. */
 const GOVECTOR_SUFFIX = '-Log.txt';
+const LOG_PATTERNS = `*${EVENT_LOG_EXTENSION} or *${GOVECTOR_SUFFIX}`;
+/** Matches the names of other files that may be event logs. */
+const POSSIBLE_LOG = /\.(?:log|jsonl?|ndjson|gz)$/;
 
 /** The advice for users who have one log per process. */
 export const JOIN_ADVICE = 'join them: cat LOG1 LOG2 > all.log';
@@ -26,7 +29,7 @@ export interface TraceOptions extends Partial<ShiVizPatterns> {
 /** Reads all traces (recorded runs) of a file. Throws (exit code 2) if the file is unreadable or not a log. */
 export function readTraces(path: string, options: TraceOptions): Trace[] {
   try {
-    return readEventLogs(readLogText(path), options);
+    return readEventLogs(readLogFiles(path), options);
   } catch (cause) {
     const isExpected =
       cause instanceof PolderError || cause instanceof CommandError || (cause instanceof Error && 'code' in cause);
@@ -37,22 +40,33 @@ export function readTraces(path: string, options: TraceOptions): Trace[] {
   }
 }
 
-/**
- * Reads a file, or joins all event logs in a directory. For a directory, reported line numbers refer to the joined
- * text.
- */
-function readLogText(path: string): string {
+/** Reads a file, or all event logs in a directory. */
+function readLogFiles(path: string): Parameters<typeof readEventLogs>[0] {
   if (path === STANDARD_INPUT || !statSync(path).isDirectory()) return readTextFile(path);
-  const names = readdirSync(path).sort();
-  for (const suffix of [EVENT_LOG_EXTENSION, GOVECTOR_SUFFIX]) {
-    const logs = names.filter((name) => name.endsWith(suffix));
-    if (logs.length > 0) return joinLogs(logs.map((name) => readNamedFile(join(path, name))));
-  }
-  const filePatterns = `*${EVENT_LOG_EXTENSION} or *${GOVECTOR_SUFFIX}`;
+  const names = readdirSync(path).filter(isLogName).sort();
+  if (names.length > 0) return names.map((name) => ({ name, text: readNamedFile(join(path, name)) }));
   throw new CommandError(
     ExitCode.usage,
-    `${path} has no event logs (${filePatterns}). If yours have other names, ${JOIN_ADVICE}`,
+    `${path} has no event logs (${LOG_PATTERNS}). If yours have other names, ${JOIN_ADVICE}`,
   );
+}
+
+function isLogName(name: string): boolean {
+  return name.endsWith(EVENT_LOG_EXTENSION) || name.endsWith(GOVECTOR_SUFFIX);
+}
+
+/** Returns a warning if `path` is a directory of logs with other files that look like logs too, or else null. */
+export function describeIgnoredFiles(path: string): string | null {
+  let names: string[];
+  try {
+    names = readdirSync(path).sort();
+  } catch {
+    // The path is a file, or `readTraces` reports why it cannot be read.
+    return null;
+  }
+  const ignored = names.filter((name) => POSSIBLE_LOG.test(name));
+  if (ignored.length === 0 || !names.some(isLogName)) return null;
+  return `Ignored ${printableText(ignored.join(', '))}. To read a log with the others, name it ${LOG_PATTERNS}.`;
 }
 
 /**
@@ -89,10 +103,14 @@ export function findEvent(log: EventLog, name: string): EventId {
 }
 
 export function formatClockProblem(path: string, problem: ClockProblem): string {
-  const { line, process, reason, found, expected, absent } = problem;
+  const { file = '', line, process, reason, found, expected, absent } = problem;
   const advice =
     absent === null
       ? `  should be     ${expected}`
       : `If each process has a log of its own, give the directory of the logs, or ${JOIN_ADVICE}`;
-  return [`${path}:${line}: ${process}: ${reason}`, `  it says       ${found}`, advice].join('\n');
+  return [
+    `${file === '' ? path : join(path, file)}:${line}: ${process}: ${reason}`,
+    `  it says       ${found}`,
+    advice,
+  ].join('\n');
 }

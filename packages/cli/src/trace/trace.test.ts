@@ -232,6 +232,26 @@ test('reads a directory of GoVector’s per-process logs, and prints a hint if g
   expect((await run('summary', logPathA, logPathA)).progress).toContain('give their directory, or join them');
 });
 
+test('reads each file of a directory in its own format, and names the file of a line', async () => {
+  writeLog('', 'a0.shiviz');
+  writeLog(
+    writeShiViz([{ label: '', events: buildShopEvents().filter(({ process }) => process === 'orders') }]),
+    'a.shiviz',
+  );
+  writeLog(toJsonLines(buildShopEvents().filter(({ process }) => process !== 'orders')), 'b.shiviz');
+  const path = writeLog('c {"c":1}\nstarts\n', 'c-Log.txt');
+  writeLog('', 'd.jsonl');
+  const summary = await run('summary', directory);
+  expect(summary.out).toMatch(/8 events of 4 processes.*1 race/s);
+  expect(summary.progress).toContain('Ignored d.jsonl.');
+  expect((await run('past', directory, 'stock:2')).out).toMatch(/stock:1 .*line 1 of b.shiviz/);
+
+  writeLog('c {"c":1}\nstarts\nc {"c":2}\nworks\nc {"c":2}\nends\n', 'c-Log.txt');
+  expect(await run('summary', directory)).toMatchObject({ code: 1, out: expect.stringContaining(`${path}:5: c:`) });
+  writeLog('{"process":"c","clo', 'c-Log.txt');
+  expect((await run('summary', directory)).progress).toContain('c-Log.txt: line 1 is not JSON');
+});
+
 const toJsonLines = (events: readonly unknown[]): string =>
   events.map((event) => `${JSON.stringify(event)}\n`).join('');
 

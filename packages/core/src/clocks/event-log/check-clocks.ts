@@ -19,6 +19,8 @@ export interface ClockProblem {
   readonly process: string;
   /** The 1-based number of the line with the event's clock, or 0 if the event was not read from a file. */
   readonly line: number;
+  /** The file that has the line, if the log was read from several files. */
+  readonly file?: string;
   readonly text: string;
   /** The reason, as a clause without a full stop. */
   readonly reason: string;

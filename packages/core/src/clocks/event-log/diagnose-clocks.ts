@@ -44,7 +44,7 @@ export function diagnose(table: EventTable): ClockProblem {
   return {
     event: blamedEvent,
     process: defined(table.processes[table.processOf[blamedEvent] as number], 'an event has a process'),
-    line: table.lineOf(blamedEvent),
+    ...table.locationOf(blamedEvent),
     text: defined(table.texts[blamedEvent], 'an event has a text'),
     reason,
     found: table.clockOf(blamedEvent),

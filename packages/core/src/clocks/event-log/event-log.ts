@@ -167,7 +167,7 @@ export class EventLog {
       kind: this.#table.kindOf(event),
       key: key < 0 ? null : defined(this.#table.keys[key], 'the key is in the table'),
       text: defined(this.#table.texts[event], 'the event text is in the table'),
-      line: this.#table.lineOf(event),
+      ...this.#table.locationOf(event),
       ...(this.#table.data.has(event) ? { data: this.#table.data.get(event) } : null),
     };
   }

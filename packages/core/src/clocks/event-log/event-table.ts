@@ -23,6 +23,8 @@ export class EventTable {
   readonly data: Map<EventId, unknown> = new Map();
   /** The parse error of each event whose clock could not be read. */
   readonly clockParseErrors: Map<EventId, string> = new Map();
+  /** The file of each event, if the table joins several files. */
+  readonly files: string[] = [];
   readonly #slotByProcess = new Map<string, number>();
   readonly #indexByKey = new Map<string, number>();
   #size = 0;
@@ -57,6 +59,12 @@ export class EventTable {
 
   lineOf(event: EventId): number {
     return defined(this.#lines[event], 'an event is in its table');
+  }
+
+  locationOf(event: EventId): { readonly line: number; readonly file?: string } {
+    const line = this.lineOf(event);
+    const file = this.files[event];
+    return file === undefined ? { line } : { line, file };
   }
 
   kindOf(event: EventId): EventKind | null {

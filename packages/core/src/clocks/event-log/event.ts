@@ -26,6 +26,8 @@ export interface StoredEvent extends LoggedEvent {
   readonly sequence: number;
   /** The 1-based number of the line that holds the event's clock, or 0 if the event was not read from a file. */
   readonly line: number;
+  /** The file that has the line, if the log was read from several files. */
+  readonly file?: string;
 }
 
 /** The index of an event, in the order in which the log was read. */

@@ -1,11 +1,18 @@
-/**
- * Joins the event logs of a cluster's members. While the cluster runs, or after a power failure, a log may record the
- * receipt of a message whose send event is missing from the sender's log. Such receive events are removed, so that the
- * result is a consistent cut.
- */
-import { shiVizDelimiter, shiVizHeader } from './shiviz-writer.ts';
+/** Joins the event logs of several processes. Each file is parsed by itself, so it has its own format and line numbers. */
+import { PolderError } from '../../base/error.ts';
+import { EventTable } from './event-table.ts';
+import type { ParsedTrace } from './shiviz-reader.ts';
+import { shiVizHeader } from './shiviz-writer.ts';
+
+export interface LogFile {
+  readonly name: string;
+  readonly text: string;
+}
+
+type FileTrace = ParsedTrace & { readonly file: string };
 
 interface Log {
+  readonly name: string;
   readonly process: string;
   /** The two lines of text of each event, and its vector clock. */
   readonly events: { readonly text: string; readonly clock: Readonly<Record<string, number>> }[];
@@ -13,13 +20,71 @@ interface Log {
 
 const EVENT_HEADER = /^(\S+) (\{.*\}) \S+ \S+$/;
 
+/** Joins the traces that have the same label, and ignores files without events. An error names its file. */
+export function joinLogs(files: readonly LogFile[], parseFile: (text: string) => ParsedTrace[]): ParsedTrace[] {
+  const cut = findConsistentCut(files.filter(hasEvents));
+  const partsByTrace = new Map<string, FileTrace[]>();
+  for (const { name, text } of cut.files.filter(hasEvents)) {
+    const labelCounts = new Map<string, number>();
+    for (const trace of parseNamedFile(name, () => parseFile(text))) {
+      // One file may use a label for several traces.
+      const occurrence = labelCounts.get(trace.label) ?? 0;
+      labelCounts.set(trace.label, occurrence + 1);
+      const id = `${occurrence} ${trace.label}`;
+      partsByTrace.set(id, [...(partsByTrace.get(id) ?? []), { ...trace, file: name }]);
+    }
+  }
+  if (partsByTrace.size === 0)
+    throw new PolderError('NoEvents', 'none of the logs has an event: read them after events have been recorded');
+  const traces = [...partsByTrace.values()].map(joinTraces);
+  if (cut.removedCount === 0) return traces;
+  return traces.map((trace) => ({
+    ...trace,
+    label: `without ${cut.removedCount} events whose causes are not logged yet`,
+  }));
+}
+
+function hasEvents({ text }: LogFile): boolean {
+  return text.trim() !== '' && text !== shiVizHeader('polder');
+}
+
+function parseNamedFile(name: string, parseFile: () => ParsedTrace[]): ParsedTrace[] {
+  try {
+    return parseFile();
+  } catch (cause) {
+    throw cause instanceof PolderError ? new PolderError(cause.code, `${name}: ${cause.message}`, { cause }) : cause;
+  }
+}
+
+function joinTraces(parts: readonly FileTrace[]): ParsedTrace {
+  const joined = new EventTable();
+  for (const { file, table } of parts) {
+    const slots = table.processes.map((process) => joined.slotOf(process));
+    for (const [event, text] of table.texts.entries()) {
+      const ownSlot = slots[table.processOf[event] as number] as number;
+      const key = table.keys[table.keyOf(event)] ?? null;
+      const copy = joined.append(ownSlot, table.kindOf(event), key, text, table.lineOf(event));
+      joined.files.push(file);
+      for (const [slot, joinedSlot] of slots.entries()) joined.setCount(copy, joinedSlot, table.count(event, slot));
+      if (table.data.has(event)) joined.data.set(copy, table.data.get(event));
+      const parseError = table.clockParseErrors.get(event);
+      if (parseError !== undefined) joined.clockParseErrors.set(copy, parseError);
+    }
+  }
+  const count = parts.reduce((sum, { skipped }) => sum + skipped.count, 0);
+  const first = parts.find(({ skipped }) => skipped.count > 0);
+  const skipped =
+    first === undefined ? { count, firstLine: 0 } : { count, firstLine: first.skipped.firstLine, file: first.file };
+  return { label: parts[0]?.label ?? '', table: joined, skipped };
+}
+
 /**
- * Joins the members' logs, and records the number of removed events in the trace label. If any log was not written by
- * Polder, all logs are concatenated unchanged.
+ * While a cluster runs, or after a power failure, a log may record the receipt of a message whose send event is missing
+ * from the sender's log. This removes such events from the ends of the logs, if Polder has written all of them.
  */
-export function joinLogs(texts: readonly string[]): string {
-  const logs = texts.map(parse).filter((log) => log !== null);
-  if (logs.length < texts.length) return texts.map((text) => (text.endsWith('\n') ? text : `${text}\n`)).join('');
+function findConsistentCut(files: readonly LogFile[]): { files: readonly LogFile[]; removedCount: number } {
+  const logs = files.map(parse).filter((log) => log !== null);
+  if (logs.length < files.length) return { files, removedCount: 0 };
   const initialCount = countEvents(logs);
   const eventCounts = new Map(logs.map(({ process, events }) => [process, events.length]));
   const lastEventLacksCause = (log: Log): boolean => {
@@ -42,15 +107,17 @@ export function joinLogs(texts: readonly string[]): string {
       }
     }
   }
-  const bodies = logs.map(({ events }) => events.map(({ text }) => text).join(''));
-  const removedCount = initialCount - countEvents(logs);
-  const label =
-    removedCount === 0 ? '' : shiVizDelimiter(`without ${removedCount} events whose causes are not logged yet`);
-  return `${shiVizHeader('polder')}${label}${bodies.join('')}`;
+  return {
+    files: logs.map(({ name, events }) => ({
+      name,
+      text: shiVizHeader('polder') + events.map(({ text }) => text).join(''),
+    })),
+    removedCount: initialCount - countEvents(logs),
+  };
 }
 
 /** Returns null if Polder did not write the file. Drops an incomplete last event, which no peer can have seen. */
-function parse(text: string): Log | null {
+function parse({ name, text }: LogFile): Log | null {
   const header = shiVizHeader('polder');
   if (!text.startsWith(header)) return null;
   const lines = text.slice(header.length).split('\n');
@@ -65,10 +132,10 @@ function parse(text: string): Log | null {
     process = match[1] ?? '';
     events.push({ text: `${headerLine}\n${descriptionLine}\n`, clock: parseClock(match[2] ?? '') });
   }
-  return { process, events };
+  return { name, process, events };
 }
 
-/** Returns an empty clock for invalid JSON. The error is reported later, when the joined log is parsed. */
+/** Returns an empty clock for invalid JSON. The error is reported later, when the clocks are checked. */
 function parseClock(clock: string): Readonly<Record<string, number>> {
   try {
     return JSON.parse(clock) as Record<string, number>;

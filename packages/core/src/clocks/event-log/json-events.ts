@@ -1,4 +1,4 @@
-/** Builds a log from the events of an `EventRecorder` that were saved as JSON. */
+/** Builds an event table from the events of an `EventRecorder` that were saved as JSON. */
 import {
   createValidator,
   looseFields,
@@ -11,7 +11,6 @@ import {
 import { PolderError } from '../../base/error.ts';
 import { isMemberId } from '../member-id.ts';
 import type { LoggedEvent } from './event.ts';
-import { type EventLogResult, logFromTable } from './event-log.ts';
 import { EventTable, MAX_COUNT } from './event-table.ts';
 
 type JsonEvent = Partial<Omit<LoggedEvent, 'clock'>> &
@@ -48,12 +47,10 @@ const EVENT_VALIDATOR = looseFields(
 );
 
 /**
- * Takes each parsed value with the line on which it begins. Inconsistent clocks are reported in the result. Throws
+ * Takes each parsed value with the line on which it begins. Does not check that the clocks are consistent. Throws
  * `MalformedEvent` if a value is not an event, and `EventLogLimit`.
  */
-export function logFromJsonValues(
-  values: Iterable<{ readonly value: unknown; readonly line: number }>,
-): EventLogResult {
+export function tableFromJsonValues(values: Iterable<{ readonly value: unknown; readonly line: number }>): EventTable {
   const table = new EventTable();
   for (const { value, line } of values) {
     const problem = EVENT_VALIDATOR(value, 'event');
@@ -68,5 +65,5 @@ export function logFromJsonValues(
     for (const [id, count] of Object.entries(clock)) if (count > 0) table.setCount(event, table.slotOf(id), count);
     if (data !== undefined) table.data.set(event, data);
   }
-  return logFromTable(table);
+  return table;
 }

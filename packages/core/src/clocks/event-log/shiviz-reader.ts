@@ -28,9 +28,14 @@ export interface Trace {
   readonly result: EventLogResult;
   /**
    * Lines that matched no event. If a process's sequence numbers have a gap, the missing event may be among these
-   * lines.
+   * lines. If the trace was read from several files, `file` is the one that has `firstLine`.
    */
-  readonly skipped: { readonly count: number; readonly firstLine: number };
+  readonly skipped: { readonly count: number; readonly firstLine: number; readonly file?: string };
+}
+
+/** A trace whose clocks are not checked yet, because other files may hold more of its events. */
+export interface ParsedTrace extends Omit<Trace, 'result'> {
+  readonly table: EventTable;
 }
 
 const TRAILING_BLANKS = /^(=== .* ===|\S+ \{.*\}(?: (?:local|send|receive|-) \S+)?)[ \t]+$/gm;
@@ -45,11 +50,18 @@ export function readShiViz(source: string | Uint8Array, patterns: Partial<ShiViz
   const usage = "readShiViz(readFileSync('shop.log'))";
   checkArgument(SOURCE_VALIDATOR, source, 'source', usage);
   checkArgument(PATTERNS_VALIDATOR, patterns, 'patterns', usage);
-  const decoded = decodeText(source);
+  return parseShiViz(decodeText(source), patterns).map(checkTrace);
+}
+
+export function checkTrace({ label, table, skipped }: ParsedTrace): Trace {
+  return { label, result: logFromTable(table), skipped };
+}
+
+export function parseShiViz(decoded: string, patterns: Partial<ShiVizPatterns>): ParsedTrace[] {
   const { parser, delimiter, bodyStart } = parseHeader(decoded, patterns);
   // The built-in patterns do not allow trailing blanks after a clock or a trace title, so strip them.
   const normalized = BUILT_IN_PARSERS.includes(parser) ? decoded.replace(TRAILING_BLANKS, '$1') : decoded;
-  const traces: Trace[] = [];
+  const traces: ParsedTrace[] = [];
   let line = 1 + countNewlines(normalized, 0, bodyStart);
   let end = bodyStart;
   for (const section of splitSections(normalized, bodyStart, delimiter)) {
@@ -110,7 +122,7 @@ class TraceReader {
     this.#pattern = compilePattern(parser, ['host', 'clock', 'event'], isBuiltIn ? '' : 'd');
   }
 
-  read(body: string, label: string): Trace {
+  read(body: string, label: string): ParsedTrace {
     for (let match = this.#pattern.exec(body); match !== null; match = this.#pattern.exec(body)) {
       this.#skip(body, match.index);
       if (match[0] === '') this.#pattern.lastIndex++;
@@ -119,7 +131,7 @@ class TraceReader {
     this.#skip(body, body.length);
     if (this.#table.size === 0) throw noEventsError(this.#parser, label);
     const skipped = { count: this.#skippedCount, firstLine: this.#firstSkippedLine };
-    return { label, result: logFromTable(this.#table), skipped };
+    return { label, table: this.#table, skipped };
   }
 
   #addEvent(body: string, match: RegExpExecArray): void {

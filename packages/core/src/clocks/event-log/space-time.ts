@@ -52,7 +52,7 @@ function toChart({ processes, rows }: SpaceTime): Chart {
   for (const process of processes) builder.lanes.push({ name: printableText(process), type: 'process' });
   for (const [x, { id, event, column, from }] of rows.entries()) {
     const name = eventName(event);
-    const text = `${name}${event.line === 0 ? '' : `, line ${event.line}`}\n${event.clock.toString()}\n${event.text}`;
+    const text = `${name}${event.line === 0 ? '' : `, ${formatLine(event.line, event.file)}`}\n${event.clock.toString()}\n${event.text}`;
     const causes = from.flatMap((row) => rows[row] ?? []).map((cause) => `← ${eventName(cause.event)}`);
     const parts = [name, event.kind ?? '', causes.join(' '), printableText(event.text)];
     builder.mark({ id, lane: column, x, text, label: parts.filter((part) => part !== '').join('  '), tone: 'plain' });
@@ -87,6 +87,11 @@ function truncationNotes({ leftOut }: SpaceTime): string[] {
 export function eventName(event: { readonly process: string; readonly sequence: number }): string {
   checkArgument(EVENT_VALIDATOR, event, 'event', 'eventName(log.event(id))');
   return `${event.process}:${event.sequence}`;
+}
+
+/** Returns `line 5`, or `line 5 of orders.log`. */
+export function formatLine(line: number, file: string | undefined): string {
+  return file === undefined ? `line ${line}` : `line ${line} of ${printableText(file)}`;
 }
 
 /** Replaces line breaks and terminal control characters with spaces. */

@@ -11,6 +11,7 @@ import {
   type ChartLane,
   type ChartTone,
   directCauses,
+  formatLine,
   printableText,
 } from '@polder/core/clocks/internal';
 import { formatOperation, truncate } from './format.ts';
@@ -82,12 +83,12 @@ export function logChart(log: EventLog, firstId: number): Chart {
   const causes = Array.from({ length: log.size }, (_, event) => directCauses(log, event));
   const depths = causalDepths(log, causes);
   for (const [event, x] of depths.entries()) {
-    const { process, sequence, text, key, data, line } = log.event(event);
+    const { process, sequence, text, key, data, line, file } = log.event(event);
     const eventText = printableText(text).trim();
     const details = [
       ...(key === null ? [] : [`key ${JSON.stringify(key)}`]),
       ...(data === undefined ? [] : [`data ${JSON.stringify(data)}`]),
-      ...(line === 0 ? [] : [`line ${line}`]),
+      ...(line === 0 ? [] : [formatLine(line, file)]),
     ];
     const suffix = details.length === 0 ? '' : ` (${printableText(details.join(', '))})`;
     const sentence = `${printableText(process)}, event ${sequence}: ${eventText}${suffix}`;

@@ -1,6 +1,7 @@
 /** Describes the runs of an event log, with the facts of `polder trace summary`. */
 import type { ClockProblem, EventLog, Trace } from '@polder/core/clocks';
-import { eventName, printableText, summarizeRaces } from '@polder/core/clocks/internal';
+import { eventName, formatLine, printableText, summarizeRaces } from '@polder/core/clocks/internal';
+import { capitalize } from '../capitalize.ts';
 import { formatCount, pluralize } from '../format-numbers.ts';
 import { logChart } from './file-charts.ts';
 import { truncate } from './format.ts';
@@ -20,13 +21,15 @@ export function describeLogs(name: string, traces: readonly Trace[]): OpenedFile
   let firstId = 0;
   for (const [i, { label, result, skipped }] of traces.entries()) {
     const runName = label === '' ? `Run ${i + 1}` : printableText(label);
+    // The label also says if events were left out.
+    if (hasOneRun && label !== '') notes.push(`Run: ${runName}.`);
     if (skipped.count > 0) {
       notes.push(
-        `Left out: ${pluralize(skipped.count, 'line')} without an event, the first in line ${skipped.firstLine}.`,
+        `Left out: ${pluralize(skipped.count, 'line')} without an event, the first in ${formatLine(skipped.firstLine, skipped.file)}.`,
       );
     }
     if (result.type === 'malformed') {
-      problems.push(describeClockProblem(label, result.problem));
+      problems.push(describeClockProblem(hasOneRun ? '' : label, { file: name, ...result.problem }));
       continue;
     }
     const { log } = result;
@@ -65,11 +68,12 @@ function describeRaceCount(count: number, keyCount: number, log: EventLog): stri
   return `${pluralize(count, 'race')} (concurrent events with one key) on ${formatCount(keyCount)} of ${keys}.`;
 }
 
-function describeClockProblem(label: string, { line, process, reason, found, expected, absent }: ClockProblem): string {
-  const traceSuffix = label === '' ? '' : ` of ${label}`;
+function describeClockProblem(label: string, problem: ClockProblem): string {
+  const { file, line, process, reason, found, expected, absent } = problem;
+  const traceSuffix = label === '' ? '' : `, in ${label},`;
   const advice =
     absent === null
       ? `It says ${found}, and should say ${expected}.`
       : 'If each process has its own log, drop all of them together.';
-  return `Line ${line}${traceSuffix} has a wrong clock: ${process}: ${reason}. ${advice}`;
+  return `${capitalize(formatLine(line, file))}${traceSuffix} has a wrong clock: ${process}: ${reason}. ${advice}`;
 }

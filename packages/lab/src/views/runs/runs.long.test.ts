@@ -324,7 +324,7 @@ describe('a log with vector clocks', () => {
   test('reports an invalid clock with its line and the expected clock', async () => {
     const text = readExample('orders.shiviz').replace('"stock":1}', '"stock":3}');
     await expect(openContent(text)).rejects.toThrow(
-      /^Line \d+ has a wrong clock: stock: .* It says .*, and should say/,
+      /^Line \d+ of file has a wrong clock: stock: .* It says .*, and should say/,
     );
   });
 });
