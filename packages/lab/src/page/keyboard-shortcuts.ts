@@ -16,12 +16,16 @@ export function onKey(event: KeyboardEvent): void {
   const name = shortcutName(event);
   // Leave non-letter keys to a focused slider or radio button, which uses the arrow keys and Space.
   if (name.length > 1 && target?.closest('input')) return;
-  // Space and Enter activate the focused button or link.
-  if ((name === 'Space' || name === 'Enter') && target?.closest('button, a, summary, [role=button]')) return;
+  // Space and Enter activate the focused button or link. Browsers do so for each repeat of a held Enter.
+  if ((name === 'Space' || name === 'Enter') && target?.closest('button, a, summary, [role=button]')) {
+    if (event.repeat && name === 'Enter') event.preventDefault();
+    return;
+  }
   const dialog = document.querySelector('dialog[open]');
   const buttons = (dialog ?? document).querySelectorAll<HTMLElement>(`[aria-keyshortcuts="${CSS.escape(name)}"]`);
   const button = [...buttons].find((each) => each.checkVisibility());
   if (button === undefined) return;
   event.preventDefault();
-  button.click();
+  // A held key acts once, except for the arrows, which step through time.
+  if (!event.repeat || name.includes('Arrow')) button.click();
 }
