@@ -22,7 +22,7 @@ function buttonProps(label: string, hint: string, onPress: (() => void) | undefi
     onKeyDown: (event: KeyboardEvent) => {
       if (event.key !== 'Enter' && event.key !== ' ') return;
       event.preventDefault();
-      onPress();
+      if (!event.repeat) onPress();
     },
   } as const;
 }
