@@ -10,6 +10,9 @@ import type { Section } from './src/site/manual-search-index.ts';
 /** The examples that the manual links to get a page too, because no installed package has them. */
 const EXAMPLE = /^\.\.\/examples\/.*\.(?:ts|mjs)$/;
 
+/** The manual's sources link to a lab on its default port. These pages link to the lab that serves them. */
+const DEFAULT_LAB_URL = 'http://127.0.0.1:7653/';
+
 /** The elements that `src/site/manual-search.ts` expects. */
 const SEARCH_BOX = `<div class="manual-search" role="search">
       <input type="search" aria-label="Search the manual" placeholder="Search the manual" aria-keyshortcuts="/" maxlength="200" autocomplete="off" autocapitalize="off" spellcheck="false">
@@ -101,6 +104,10 @@ function renderPage(
     },
     renderer: {
       link(link) {
+        if (link.href.startsWith(DEFAULT_LAB_URL)) {
+          const href = escapeMarkup(link.href.replace(DEFAULT_LAB_URL, '../'));
+          return `<a href="${href}">${this.parser.parseInline(link.tokens)}</a>`;
+        }
         if (/^(?:https?:|#)/.test(link.href)) return false;
         const [file = ''] = link.href.split('#');
         const target = resolve(file);

@@ -31,6 +31,14 @@ describe.skipIf(lacksChromium || process.env['GITHUB_REPOSITORY'])('the manual',
     await page.close();
   });
 
+  test('links to the lessons of the lab that serves it, with that lab’s secret', async () => {
+    const page = await lab.open('docs/start-fundamentals.html?secret=s');
+    expect(await page.locator('a[href^="http://127.0.0.1:"]:not([href*="secret"])').count()).toBe(0);
+    await page.getByRole('link', { name: 'partition', exact: true }).first().click();
+    await page.waitForURL(`${lab.url}?secret=s#lessons/partition`);
+    await page.close();
+  });
+
   test('gives each page a title of its own', async () => {
     const names = readdirSync(BUILT_MANUAL).filter((name) => name.endsWith('.html'));
     const titles = names.map((name) => /<title>(.*)<\/title>/.exec(readBuiltFile(name))?.[1]);

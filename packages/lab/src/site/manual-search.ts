@@ -7,7 +7,7 @@ const input = box.querySelector('input') as HTMLInputElement;
 const status = box.querySelector('[role="status"]') as HTMLElement;
 const list = box.querySelector('ol') as HTMLOListElement;
 
-keepLabQuery(document.querySelector('nav a') as HTMLAnchorElement);
+keepLabQuery(document.querySelectorAll<HTMLAnchorElement>('a[href="../"], a[href^="../#"]'));
 
 let loadingSearch: Promise<Search> | null = null;
 
