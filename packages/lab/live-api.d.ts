@@ -120,8 +120,8 @@ export interface LiveValue {
 
 export interface LiveLeases {
   readonly leases: readonly LiveLease[];
-  /** The number of leases that are not listed. */
-  readonly more: number;
+  /** The parameter `from` for the next page, or null on the last page. */
+  readonly next: string | null;
 }
 
 export interface LiveLease {

@@ -160,6 +160,20 @@ describe.skipIf(executablePath === null)('a real cluster in the lab', () => {
     await page.getByText('This list is out of date.').waitFor({ state: 'hidden' });
   });
 
+  test('the notice of a failed action goes when a member comes back', async () => {
+    const [page, otherPage] = await Promise.all([openForTest(), openForTest()]);
+    await page.getByRole('button', { name: 'Replica m1' }).press('Enter');
+    await page.getByRole('button', { name: 'Replica m1, stopped' }).waitFor();
+    await page.route('**/live/act', (route) =>
+      route.fulfill({ status: 409, json: { error: 'The cluster is not running.' } }),
+    );
+    await page.getByRole('button', { name: 'Bring back m1' }).press('Enter');
+    await page.getByText('The cluster is not running.').waitFor();
+    await otherPage.getByRole('button', { name: 'Bring back m1' }).press('Enter');
+    await page.getByRole('heading', { name: 'All three members are up' }).waitFor();
+    await expect.poll(() => page.locator('.notice').textContent()).toBe('');
+  });
+
   test('a double click on a button, a replica or a link has one effect', async () => {
     const page = await openForTest();
     const actions: string[] = [];

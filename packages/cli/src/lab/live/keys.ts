@@ -2,7 +2,7 @@
 import { ClientError } from '@polder/client';
 import { type EtcdClient, type EtcdResponse } from '@polder/client/etcd';
 import { prefixEnd } from '@polder/client/internal/operations';
-import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
+import type { LiveHistory, LiveKey, LiveKeys, LiveLease, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
 import { formatKey } from './key-text.ts';
 
 const ROWS_PER_PAGE = 40;
@@ -13,7 +13,8 @@ const ROWS_PER_PAGE = 40;
 const MAX_REQUESTS_PER_PAGE = 12;
 const VALUES_PER_PAGE = 8;
 const MAX_SHOWN_VALUE_BYTES = 8_192;
-const MAX_LEASES = 20;
+const LEASES_PER_BATCH = 20;
+const KEYS_PER_SCAN = 1_000n;
 const MAX_LEASE_KEYS = 5;
 const SLASH = 0x2f;
 const ZERO_BYTE = Buffer.of(0);
@@ -105,30 +106,64 @@ function toLiveValue({ value, modRevision, version, lease }: KeyValue): LiveValu
 /** Decodes UTF-8, or else returns hex. If `isTruncated`, the last character may be incomplete. */
 function decodeText(bytes: Uint8Array, isTruncated: boolean): { readonly text: string; readonly isText: boolean } {
   try {
-    return { text: new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isTruncated }), isText: true };
+    return {
+      text: new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes, { stream: isTruncated }),
+      isText: true,
+    };
   } catch {
     return { text: Buffer.from(bytes).toString('hex'), isText: false };
   }
 }
 
-export async function listLeases(client: EtcdClient, signal: AbortSignal): Promise<LiveLeases> {
+/** Lists the leases with a key that has this prefix, in the order of their IDs, starting at the ID `from`. */
+export async function listLeases(
+  client: EtcdClient,
+  prefix: Buffer,
+  from: string,
+  signal: AbortSignal,
+): Promise<LiveLeases> {
+  const ids = (await listLeaseIds(client, prefix, signal))
+    .filter((id) => formatLeaseId(id) >= from)
+    .sort((a, b) => (formatLeaseId(a) < formatLeaseId(b) ? -1 : 1));
+  const leases: LiveLease[] = [];
+  for (let reads = 0; reads < MAX_REQUESTS_PER_PAGE && leases.length < LEASES_PER_BATCH && ids.length > 0; reads++) {
+    const batch = await Promise.all(ids.splice(0, LEASES_PER_BATCH).map((id) => readLease(client, id, signal)));
+    leases.push(...batch.filter((lease) => lease !== null));
+  }
+  return { leases, next: ids[0] === undefined ? null : formatLeaseId(ids[0]) };
+}
+
+/** The cluster lists its leases only for a user who may read all their keys. Keys with a prefix name their own leases. */
+async function listLeaseIds(client: EtcdClient, prefix: Buffer, signal: AbortSignal): Promise<bigint[]> {
   const callOptions = { signal, timeout: TIMEOUT_MS };
-  const { leases } = await client.call('read', 'leaseLeases', {}, callOptions);
-  const detailRequests = leases.slice(0, MAX_LEASES).map(async ({ ID }) => {
-    const { TTL, grantedTTL, keys } = await client.call('read', 'leaseTimeToLive', { ID, keys: true }, callOptions);
-    return {
-      id: formatLeaseId(ID),
-      remainingSeconds: Number(TTL),
-      grantedSeconds: Number(grantedTTL),
-      keys: keys.slice(0, MAX_LEASE_KEYS).map(formatKey),
-      moreKeys: Math.max(0, keys.length - MAX_LEASE_KEYS),
-    };
-  });
-  const leaseDetails = await Promise.all(detailRequests);
-  // A lease may have expired since it was listed.
+  if (prefix.length === 0)
+    return (await client.call('read', 'leaseLeases', {}, callOptions)).leases.map(({ ID }) => ID);
+  const ids = new Set<bigint>();
+  for (let key = prefix; ;) {
+    const request = { key, rangeEnd: prefixEnd(prefix), keysOnly: true, limit: KEYS_PER_SCAN };
+    const { kvs, more } = await client.call('read', 'range', request, callOptions);
+    for (const { lease } of kvs) if (lease !== 0n) ids.add(lease);
+    if (!more) return [...ids];
+    key = Buffer.concat([(kvs.at(-1) as KeyValue).key, ZERO_BYTE]);
+  }
+}
+
+function ignoreDenied(error: unknown): null {
+  if (error instanceof ClientError && error.code === 'PermissionDenied') return null;
+  throw error;
+}
+
+/** Returns null if the lease has expired since it was listed, or has a key that the user may not read. */
+async function readLease(client: EtcdClient, ID: bigint, signal: AbortSignal): Promise<LiveLease | null> {
+  const callOptions = { signal, timeout: TIMEOUT_MS };
+  const lease = await client.call('read', 'leaseTimeToLive', { ID, keys: true }, callOptions).catch(ignoreDenied);
+  if (lease === null || lease.TTL < 0n) return null;
   return {
-    leases: leaseDetails.filter((lease) => lease.remainingSeconds >= 0),
-    more: Math.max(0, leases.length - MAX_LEASES),
+    id: formatLeaseId(ID),
+    remainingSeconds: Number(lease.TTL),
+    grantedSeconds: Number(lease.grantedTTL),
+    keys: lease.keys.slice(0, MAX_LEASE_KEYS).map(formatKey),
+    moreKeys: Math.max(0, lease.keys.length - MAX_LEASE_KEYS),
   };
 }
 

@@ -116,6 +116,22 @@ describe('keys', () => {
     const { leases } = (await (await get('live/leases')).json()) as LiveLeases;
     expect(leases).toMatchObject([{ grantedSeconds: 100, keys: ['leased'], moreKeys: 0 }]);
   });
+
+  test('leases are listed in pages, and by the prefix of their keys', async () => {
+    await Promise.all(Array.from({ length: 24 }, () => client.call('write', 'leaseGrant', { TTL: 100n })));
+    const first = (await (await get('live/leases')).json()) as LiveLeases;
+    const second = (await (await get(`live/leases?from=${first.next}`)).json()) as LiveLeases;
+    expect(new Set([...first.leases, ...second.leases].map(({ id }) => id)).size).toBe(25);
+    const byPrefix = (await (await get(`live/leases?prefix=${toBase64Url('leas')}`)).json()) as LiveLeases;
+    expect(byPrefix.leases).toMatchObject([{ keys: ['leased'] }]);
+    expect(second.next).toBeNull();
+  });
+
+  test('a value keeps its byte order mark', async () => {
+    await client.call('write', 'put', { key: Buffer.from('marked'), value: Buffer.from('\ufeffa') });
+    const { values } = (await (await get(`live/key?key=${toBase64Url('marked')}`)).json()) as LiveHistory;
+    expect(values).toMatchObject([{ text: '\ufeffa', sizeBytes: 4 }]);
+  });
 });
 
 describe('requests from other web pages', () => {

@@ -35,7 +35,8 @@ const QUERIES: Readonly<Record<string, (client: EtcdClient, params: URLSearchPar
       ),
     '/live/key': (client, params, signal) =>
       readHistory(client, decodeBase64Url(params.get('key')), Number(params.get('before')) || null, signal),
-    '/live/leases': (client, _, signal) => listLeases(client, signal),
+    '/live/leases': (client, params, signal) =>
+      listLeases(client, parseKey(decodeBase64Url(params.get('prefix'))), params.get('from') ?? '', signal),
   };
 
 export class LiveView {

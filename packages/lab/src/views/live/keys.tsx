@@ -1,5 +1,5 @@
 /** Lets the user browse the store's keys like folders, and view each key's past values. */
-import { useSignal } from '@preact/signals';
+import { signal, useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { LiveHistory, LiveKey, LiveKeys, LiveValue } from '../../../live-api.d.ts';
 import { Icon } from '../../page/icons.tsx';
@@ -11,32 +11,40 @@ interface KeysProps {
   readonly connection: Connection;
 }
 
+/** The prefix of the keys and leases that are listed. It stays while the user is elsewhere. */
+export const prefix = signal('');
+
+export function PrefixField(): JSX.Element {
+  return (
+    <form class="prefix" onSubmit={(event) => event.preventDefault()}>
+      <button
+        type="button"
+        class="round quiet"
+        aria-label="Shorter prefix"
+        disabled={prefix.value === ''}
+        onClick={() => (prefix.value = parentPrefix(prefix.value))}
+      >
+        <Icon name="back" />
+      </button>
+      <input
+        aria-label="Keys that begin with"
+        placeholder="Keys that begin with …"
+        value={prefix.value}
+        autocomplete="off"
+        spellcheck={false}
+        onInput={(event) => (prefix.value = event.currentTarget.value)}
+      />
+    </form>
+  );
+}
+
 export function Keys({ connection }: KeysProps): JSX.Element {
-  const prefix = useSignal('');
   const selectedKey = useSignal<LiveKey | null>(null);
   if (selectedKey.value !== null)
     return <History connection={connection} entry={selectedKey.value} onClose={() => (selectedKey.value = null)} />;
   return (
     <>
-      <form class="prefix" onSubmit={(event) => event.preventDefault()}>
-        <button
-          type="button"
-          class="round quiet"
-          aria-label="Shorter prefix"
-          disabled={prefix.value === ''}
-          onClick={() => (prefix.value = parentPrefix(prefix.value))}
-        >
-          <Icon name="back" />
-        </button>
-        <input
-          aria-label="Keys that begin with"
-          placeholder="Keys that begin with …"
-          value={prefix.value}
-          autocomplete="off"
-          spellcheck={false}
-          onInput={(event) => (prefix.value = event.currentTarget.value)}
-        />
-      </form>
+      <PrefixField />
       <KeyList
         key={prefix.value}
         connection={connection}

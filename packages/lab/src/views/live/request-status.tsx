@@ -15,7 +15,7 @@ export interface RequestState<Value> {
 }
 
 /** Repeats the request, less often if it is slow. A new `key` aborts it, and sends it again at once. */
-export function usePolling<Value>(request: (signal: AbortSignal) => Promise<Value>, key: number): RequestState<Value> {
+function usePolling<Value>(request: (signal: AbortSignal) => Promise<Value>, key: number): RequestState<Value> {
   const state = useSignal<RequestState<Value>>({ value: null, error: null });
   useEffect(() => {
     const controller = new AbortController();

@@ -1,5 +1,5 @@
 /** The left column: the cluster's health, the available actions, and its data. */
-import { useSignal } from '@preact/signals';
+import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { ActionButton } from '../../page/action-button.tsx';
 import { Sentence } from '../../ring/names.tsx';
@@ -16,13 +16,15 @@ import { Members } from './members.tsx';
 const PANELS = ['Members', 'Keys', 'Leases'] as const;
 type Panel = (typeof PANELS)[number];
 
+/** This view has no link that could keep the panel while the user is elsewhere. */
+const panel = signal<Panel>('Members');
+
 export interface LiveSidebarProps {
   readonly connection: Connection;
   readonly onChange: (change: Change) => void;
 }
 
 export function LiveSidebar({ connection, onChange }: LiveSidebarProps): JSX.Element {
-  const panel = useSignal<Panel>('Members');
   const state = connection.state.value;
   if (connection.phase.value === 'needsLogin') return <Login connection={connection} />;
   if (state === null) return <NoClusterMessage connection={connection} />;

@@ -1,7 +1,8 @@
 /** The Live view, which monitors a real cluster through the server that serves this page. */
 import './live.css';
+import { useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
-import { useEffect } from 'preact/hooks';
+import { useEffect, useRef } from 'preact/hooks';
 import type { View, ViewProps } from '../../page/views.ts';
 import { Ring } from '../../ring/ring.tsx';
 import type { Change } from '../../run/changes.ts';
@@ -15,6 +16,9 @@ import { LiveFooter } from './time.tsx';
 
 const connection = new Connection(fetch, new URLSearchParams(location.search).get('secret') ?? '');
 
+/** Why the last action failed. */
+let actionError = '';
+
 export const view: View = {
   Sidebar: ({ run }) => <LiveSidebar connection={connection} onChange={(change) => void applyChange(run, change)} />,
   Stage,
@@ -26,6 +30,14 @@ function Stage({ run }: ViewProps): JSX.Element {
     connection.open();
     return () => connection.close();
   }, []);
+  const lastUpCount = useRef(Number.POSITIVE_INFINITY);
+  useSignalEffect(() => {
+    // The reason why an action failed is out of date when the server or a member has come back.
+    const current = connection.state.value;
+    const upCount = current === null ? -1 : toScene(current).members.filter(({ up }) => up).length;
+    if (upCount > lastUpCount.current && run.errorMessage.peek() === actionError) run.errorMessage.value = '';
+    lastUpCount.current = upCount;
+  });
   const state = connection.state.value;
   if (state === null) return <Ring scene={null} />;
   const scene = toScene(state);
@@ -58,6 +70,7 @@ async function applyChange(run: RunStore, change: Change): Promise<void> {
     }
     run.errorMessage.value = '';
   } catch (error) {
-    run.errorMessage.value = (error as Error).message;
+    actionError = (error as Error).message;
+    run.errorMessage.value = actionError;
   }
 }
