@@ -1,4 +1,5 @@
 /** Tests the lab's Consistency and Load views with the mouse and with the keyboard. */
+import { readFileSync } from 'node:fs';
 import type { Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
 import { expectAccessible, LAYOUTS, lacksChromium, serveLab } from './lab-page.ts';
@@ -62,6 +63,13 @@ describe.skipIf(lacksChromium)("the lab's Consistency and Load views", () => {
     await waitForCaption(page, 'The service is still down');
     await page.keyboard.press('c');
     await waitForCaption(page, 'The service is back 4 seconds later.');
+    await page.keyboard.press('e');
+    const download = page.waitForEvent('download');
+    await page.getByRole('button', { name: 'The picture, as SVG' }).click();
+    const svg = readFileSync(await (await download).path(), 'utf8');
+    // The legend keeps its stripes and dots.
+    expect(svg).toMatch(/fill="url\(#stripes-.*stroke-dasharray="2 2"/s);
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
     await page.getByRole('slider', { name: 'Time' }).focus();
     await page.keyboard.press('Home');
     await page.getByText('0 retries').waitFor();

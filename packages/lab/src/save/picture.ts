@@ -132,26 +132,60 @@ function copyBox(element: Element, parent: SVGElement): void {
   const stroke = style.borderTopColor;
   if (borderWidths.every((side) => side === topWidth) && topWidth > 0) {
     const box = { x: x + topWidth / 2, y: y + topWidth / 2, width: width - topWidth, height: height - topWidth, rx };
-    const dash = style.borderTopStyle === 'dashed' ? { 'stroke-dasharray': '4 3' } : {};
     parent.append(
       svgElement('rect', {
         ...box,
         fill: isTransparent ? 'none' : backgroundColor,
         stroke,
         'stroke-width': topWidth,
-        ...dash,
+        ...toDashes(style.borderTopStyle),
       }),
     );
     return;
   }
-  if (!isTransparent) parent.append(svgElement('rect', { x, y, width, height, rx, fill: backgroundColor }));
-  const appendBorder = (d: string, strokeWidth: number, colour: string): void => {
-    if (strokeWidth > 0) parent.append(svgElement('path', { d, stroke: colour, 'stroke-width': strokeWidth }));
+  if (style.backgroundImage.startsWith('repeating-')) appendStripes({ x, y, width, height, rx }, style, parent);
+  else if (!isTransparent) parent.append(svgElement('rect', { x, y, width, height, rx, fill: backgroundColor }));
+  const appendBorder = (d: string, strokeWidth: number, colour: string, lineStyle: string): void => {
+    if (strokeWidth > 0)
+      parent.append(svgElement('path', { d, stroke: colour, 'stroke-width': strokeWidth, ...toDashes(lineStyle) }));
   };
-  appendBorder(`M${round(x)} ${round(y)}h${round(width)}`, topWidth, stroke);
-  appendBorder(`M${round(x)} ${round(y + height)}h${round(width)}`, bottomWidth, style.borderBottomColor);
-  appendBorder(`M${round(x)} ${round(y)}v${round(height)}`, leftWidth, style.borderLeftColor);
-  appendBorder(`M${round(x + width)} ${round(y)}v${round(height)}`, rightWidth, style.borderRightColor);
+  appendBorder(`M${round(x)} ${round(y)}h${round(width)}`, topWidth, stroke, style.borderTopStyle);
+  appendBorder(
+    `M${round(x)} ${round(y + height)}h${round(width)}`,
+    bottomWidth,
+    style.borderBottomColor,
+    style.borderBottomStyle,
+  );
+  appendBorder(`M${round(x)} ${round(y)}v${round(height)}`, leftWidth, style.borderLeftColor, style.borderLeftStyle);
+  appendBorder(
+    `M${round(x + width)} ${round(y)}v${round(height)}`,
+    rightWidth,
+    style.borderRightColor,
+    style.borderRightStyle,
+  );
+}
+
+function toDashes(borderStyle: string): Attributes {
+  if (borderStyle === 'dashed') return { 'stroke-dasharray': '4 3' };
+  return borderStyle === 'dotted' ? { 'stroke-dasharray': '2 2' } : {};
+}
+
+/** Approximates a repeating gradient by diagonal stripes of its first colour on its last. */
+function appendStripes(box: Attributes, { backgroundImage }: CSSStyleDeclaration, parent: SVGElement): void {
+  const colours = backgroundImage.match(/(?:rgba?|color)\([^)]*\)/g) ?? [];
+  const id = `stripes-${parent.childElementCount}`;
+  const tile = { width: 4.5, height: 4.5 };
+  const pattern = svgElement('pattern', {
+    id,
+    ...tile,
+    patternUnits: 'userSpaceOnUse',
+    patternTransform: 'rotate(45)',
+  });
+  pattern.append(
+    svgElement('rect', { ...tile, fill: colours.at(-1) ?? 'none' }),
+    svgElement('rect', { ...tile, width: 2, fill: colours[0] ?? 'none' }),
+  );
+  parent.append(pattern, svgElement('rect', { ...box, fill: `url(#${id})` }));
 }
 
 /** Copies each line of a text node to the position at which the browser laid it out. */
