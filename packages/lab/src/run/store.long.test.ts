@@ -71,6 +71,17 @@ describe('the default run', () => {
 });
 
 describe('changes by the user', () => {
+  test('a link that is copied before the engine has simulated a change opens without a warning', async () => {
+    const { run, settle } = await openRun(FAULT_FREE_SETUP);
+    run.stop(getLeaderId(await playUntil(run, settle, (scene) => getLeaderId(scene) !== 0)));
+    run.seek(run.atUs.value + 100_000);
+    const { plan, atUs, runHash } = parseAddress(run.toUrlFragment('cluster'));
+    const other = createTestRun();
+    other.run.open(plan, atUs, runHash);
+    await other.settle();
+    expect(other.run.errorMessage.value).toBe('');
+  });
+
   test('a write is shown as pending, then as committed', async () => {
     const { run, settle } = await openRun(FAULT_FREE_SETUP);
     const member = getLeaderId(await playUntil(run, settle, (scene) => getLeaderId(scene) !== 0));

@@ -24,6 +24,8 @@ const LINGER_SECONDS = 0.9;
  */
 const DARE_SPEED = 2.3;
 
+const RUN_IS_OVER = 'This run is over. Go back in time to change it.';
+
 /** Returns the caption that a view shows for a scene. */
 type Narrator = (scene: Scene, recording: Recording) => Narration;
 
@@ -71,6 +73,9 @@ export class RunStore {
   #stoppedAtEnd = false;
   /** The furthest playhead position that the user has seen in the current run. */
   #furthestSeenUs = 0;
+  /** The time of the earliest change that the engine has not simulated up to the playhead, or infinity. */
+  #outdatedFromUs = Number.POSITIVE_INFINITY;
+  #unacknowledgedChangeCount = 0;
   #narrator: Narrator | null = null;
   readonly #readingTimer = new ReadingTimer();
   /** If the run was opened from a link, the virtual time in that link. Null if the user started or changed the run. */
@@ -154,6 +159,8 @@ export class RunStore {
     });
     this.#requestedUntilUs = 0;
     this.#furthestSeenUs = 0;
+    this.#outdatedFromUs = Number.POSITIVE_INFINITY;
+    this.#unacknowledgedChangeCount = 0;
     this.#areChangesReplayed = false;
     this.#isFindingPlaybackStart = atUs === null;
     this.#pendingSeek = atUs === null ? null : { atUs, runHash, shouldPlay: false };
@@ -174,8 +181,8 @@ export class RunStore {
 
   /** Returns the URL fragment that reproduces what is shown. */
   toUrlFragment(view: string): string {
-    const eventCount = this.#recordings.value[0]?.countEventsUntil(this.#atUs.value) ?? 0;
-    const runHash = (this.#recordings.value[0]?.hashes[eventCount - 1] ?? 0).toString(36);
+    // Until the engine has simulated a change, only the hash from before that change is known.
+    const runHash = this.#hashUntil(Math.min(this.#atUs.value, this.#outdatedFromUs - 1));
     return formatAddress({
       view,
       plan: this.#plan.value,
@@ -184,6 +191,11 @@ export class RunStore {
       runHash,
       viewState: this.viewState.value,
     });
+  }
+
+  #hashUntil(atUs: number): string {
+    const { recording } = this;
+    return (recording?.hashes[recording.countEventsUntil(atUs) - 1] ?? 0).toString(36);
   }
 
   // ── time ────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -202,6 +214,7 @@ export class RunStore {
   seek(atUs: number): void {
     const endUs = this.#recordings.value[0]?.endUs ?? 0;
     this.#atUs.value = Math.round(Math.max(0, Math.min(atUs, endUs)));
+    if (atUs < endUs && this.errorMessage.peek() === RUN_IS_OVER) this.errorMessage.value = '';
     this.#furthestSeenUs = Math.max(this.#furthestSeenUs, this.#atUs.value);
     this.#runAheadTo(this.#atUs.value);
   }
@@ -260,7 +273,7 @@ export class RunStore {
     const recording = this.#recordings.peek()[0];
     if (recording === undefined) return;
     if (recording.endReason !== null && this.#atUs.peek() >= recording.endUs) {
-      this.errorMessage.value = 'This run is over. Go back in time to change it.';
+      this.errorMessage.value = RUN_IS_OVER;
       return;
     }
     // Changing the past forks the run, so that what the user has seen is kept.
@@ -269,6 +282,8 @@ export class RunStore {
     this.openedFromLinkAtUs.value = null;
     const { changes, ...plan } = this.#plan.peek();
     const earlierChanges = changes.filter((each) => each.atUs <= atUs);
+    this.#outdatedFromUs = Math.min(this.#outdatedFromUs, atUs);
+    this.#unacknowledgedChangeCount++;
     this.#plan.value = { ...plan, changes: [...earlierChanges, { atUs, change }] };
     this.#engine.send({ type: 'change', atUs, change });
   }
@@ -326,8 +341,11 @@ export class RunStore {
         return this.#onRecordingGrown();
       case 'part':
         this.#recordings.value[message.runIndex]?.add(message.part);
+        if (message.runIndex === 0 && this.#unacknowledgedChangeCount === 0 && message.part.endUs > this.#atUs.peek())
+          this.#outdatedFromUs = Number.POSITIVE_INFINITY;
         return this.#onRecordingGrown();
       case 'changed':
+        if (this.#unacknowledgedChangeCount > 0) this.#unacknowledgedChangeCount--;
         this.#recordings.value[0]?.truncate(message.atUs);
         // If playback had stopped at the end of the run, resume it: the changed run may continue further.
         if (this.#stoppedAtEnd) this.play();
@@ -381,8 +399,8 @@ export class RunStore {
     this.#isSeeking.value = false;
     this.seek(atUs);
     if (shouldPlay) this.play();
-    const hash = (recording.hashes[recording.countEventsUntil(atUs) - 1] ?? 0).toString(36);
-    if (runHash === '' || runHash === hash) return;
+    const hashTimesUs = [atUs, ...this.changes.peek().map((change) => change.atUs - 1)];
+    if (runHash === '' || hashTimesUs.some((untilUs) => this.#hashUntil(untilUs) === runHash)) return;
     this.errorMessage.value = 'The engine has changed since this link was made, so the run may not be the same.';
   }
 }
