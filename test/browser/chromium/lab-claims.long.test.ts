@@ -76,7 +76,7 @@ describe.skipIf(lacksChromium)('the claims of the lab', () => {
     await openSavedPage(page);
     await page.getByRole('heading', { name: /writes confirmed, 1 of them lost/ }).waitFor();
     expect(await page.locator('.file-name').innerText()).toContain('with a bug: they say “saved” too early');
-    await page.locator('.report-ring .cell').first().waitFor();
+    await page.locator('.report-ring .cell.lost').first().waitFor();
     await page.close();
 
     const visitor = await lab.openWithManualClock(new URL(link).hash);

@@ -4,6 +4,7 @@
  */
 import type { ComponentType } from 'preact';
 import type { RunStore } from '../run/store.ts';
+import type { Loss } from '../views/dare/score.ts';
 import { view as dare } from '../views/dare/view.tsx';
 
 export interface ViewProps {
@@ -16,6 +17,8 @@ export interface ShownRun {
   readonly bug?: string;
   /** For a run that goes on after a fault of the protocol, because it does not check every invariant. */
   readonly verdict?: { readonly title: string; readonly isBroken: boolean };
+  /** The confirmed writes that the run has lost. */
+  readonly lost?: readonly Loss[];
 }
 
 /** Every view fills the same layout slots, so that the visualization stays in place when the view changes. */
@@ -28,6 +31,8 @@ export interface View {
   readonly Footer?: ComponentType<ViewProps>;
   /** Returns null while the view does not show the page's run. Default: it shows the run, and adds nothing. */
   readonly describeRun?: (run: RunStore) => ShownRun | null;
+  /** Whether the view can read all of a link's view state, which is not empty. Default: the view has no state. */
+  readonly canReadState?: (viewState: string) => boolean;
 }
 
 export interface ViewEntry {

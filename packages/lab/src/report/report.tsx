@@ -16,7 +16,7 @@ import { Strip } from '../strip/strip.tsx';
 import type { FileViewer } from '../views/runs/files.ts';
 import { Controls, Diagram, FindingView, Overview, SelectedEvent } from '../views/runs/viewer.tsx';
 import type { ReportContent } from './content.ts';
-import { findLastMark, getMarkTime, loadReport, type ReportState } from './saved-run.ts';
+import { findLastMark, getMarkTime, getSavedScene, loadReport, type ReportState } from './saved-run.ts';
 
 export function Report({ content }: { readonly content: ReportContent }): JSX.Element {
   const [{ viewer, run, narrative }] = useState<ReportState>(() => loadReport(content));
@@ -42,7 +42,7 @@ export function Report({ content }: { readonly content: ReportContent }): JSX.El
           <div class="stage">
             {run !== null && (
               <div class="report-ring">
-                <Ring scene={run.scene.value} />
+                <Ring scene={getSavedScene(run, content)} />
               </div>
             )}
             <Controls viewer={viewer} />

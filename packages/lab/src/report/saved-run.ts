@@ -1,6 +1,8 @@
 /** Converts the content of a report to the state that its components draw. */
 import { causalSlice } from '@polder/core/simulation';
 import type { StoryMoment } from '@polder/core/simulation/internal';
+import { entryKey } from '../run/recording.ts';
+import { type Scene, sceneAt } from '../run/scene.ts';
 import { DEFAULT_SETUP } from '../run/setup.ts';
 import { RunStore } from '../run/store.ts';
 import { timeAt } from '../views/runs/axis.ts';
@@ -50,6 +52,26 @@ function createRunStore(replayedRun: ReplayedRun): RunStore {
   const run = new RunStore(createRecordedEngine(replayedRun.members, recording));
   run.open({ setup: DEFAULT_SETUP, changes: [], original: null }, recording.endUs, '');
   return run;
+}
+
+/** Returns the scene at the playhead, with the writes marked that are known to be lost by then. */
+export function getSavedScene(
+  { recording, scene: { value: scene } }: RunStore,
+  { shown }: ReportContent,
+): Scene | null {
+  if (recording === null || scene === null || !('told' in shown)) return scene;
+  // A later write may have the same value, so the entry is the one that its replica had when it confirmed the write.
+  const lostKeys = (shown.told.lost ?? [])
+    .filter(({ detectedAtUs }) => detectedAtUs <= scene.atUs)
+    .flatMap(({ atUs, member, value }) => {
+      const entry = sceneAt(recording, atUs, 0).members[member - 1]?.log.findLast(({ text }) => text === `x=${value}`);
+      return entry === undefined ? [] : [entryKey(entry)];
+    });
+  const members = scene.members.map((member) => ({
+    ...member,
+    log: member.log.map((entry) => (lostKeys.includes(entryKey(entry)) ? { ...entry, isLost: true } : entry)),
+  }));
+  return { ...scene, members };
 }
 
 /** Returns the time of a mark (an event drawn in the chart), or null if the current chart has no such mark. */

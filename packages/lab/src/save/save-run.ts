@@ -36,7 +36,7 @@ export async function saveRun(run: RunStore, view: string, shownRun: ShownRun): 
 function addWhatIsShown(
   told: ReplayedRun,
   { recording, setup }: RunStore,
-  { bug = setup.peek().bug, verdict }: ShownRun,
+  { bug = setup.peek().bug, verdict, lost }: ShownRun,
 ): ReplayedRun {
   const savedSteps = told.steps.slice(-MAX_SAVED_STEPS);
   const countStates = (states: readonly MemberState[], step: StoryStep | undefined): number =>
@@ -50,6 +50,7 @@ function addWhatIsShown(
     ...told,
     name: bug === undefined ? told.name : `${told.name}, with a bug: ${bug}`,
     ...(verdict === undefined ? {} : { verdict }),
+    ...(lost === undefined ? {} : { lost }),
     ...(memberStates === undefined ? {} : { memberStates }),
   };
 }

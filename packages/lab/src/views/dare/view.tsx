@@ -24,6 +24,7 @@ function describeRun({ recording, atUs, setup }: RunStore): ShownRun | null {
   const title = `${confirmed.length} ${confirmed.length === 1 ? 'write' : 'writes'} confirmed, ${lost.length} of them lost.`;
   return {
     verdict: { title, isBroken: lost.length > 0 },
+    lost,
     ...(setup.value.bug === DARE_BUG ? { bug: 'they say “saved” too early' } : {}),
   };
 }

@@ -31,6 +31,8 @@ export interface ReplayedRun {
   readonly checkedRules?: readonly string[];
   /** What the view said from which the run was saved. */
   readonly verdict?: ShownRun['verdict'];
+  /** The writes that this view drew as lost. */
+  readonly lost?: ShownRun['lost'];
   /** The replicas as that view drew them. The steps hold no logs. */
   readonly memberStates?: RecordingPart['members'];
 }
@@ -85,7 +87,9 @@ function passingFinding(originalViolation: ReplayedRun['broken'], notes: readonl
       ? 'This run satisfies every invariant.'
       : `This run no longer violates "${originalViolation.rule}".`;
   const originalViolationText =
-    originalViolation === null ? '' : `When the trace was made: ${replaceIdsWithNames(originalViolation.sentence)}.`;
+    originalViolation === null
+      ? ''
+      : `When the trace was made: ${replaceIdsWithNames(originalViolation.sentence).replace(/\.$/, '')}.`;
   if (notes.length === 0)
     return { result: 'kept', title, more: originalViolationText, focus: null, order: null, notes };
   const more = `${originalViolationText} This does not show that the bug is gone, because some of the trace’s steps did not happen:`;
