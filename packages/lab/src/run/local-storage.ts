@@ -1,16 +1,18 @@
-/** Access to localStorage. If storage is blocked or full, nothing is stored. */
+/** Access to Web Storage. If storage is blocked or full, nothing is stored. */
 
-export function readStored(key: string): string | null {
+type StorageName = 'localStorage' | 'sessionStorage';
+
+export function readStored(key: string, storage: StorageName = 'localStorage'): string | null {
   try {
-    return localStorage.getItem(key);
+    return globalThis[storage].getItem(key);
   } catch {
     return null;
   }
 }
 
-export function writeStored(key: string, text: string): void {
+export function writeStored(key: string, text: string, storage: StorageName = 'localStorage'): void {
   try {
-    localStorage.setItem(key, text);
+    globalThis[storage].setItem(key, text);
   } catch {
     // Ignored: callers also keep the value in memory until the page is closed.
   }

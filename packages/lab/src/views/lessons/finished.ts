@@ -5,19 +5,19 @@ import type { AnyLesson } from './lesson.ts';
 const STORAGE_KEY = 'polder-lessons';
 
 /**
- * The steps whose answers the user has seen, such as "quorums/1". If storage is unavailable, this set lasts only until
+ * The steps whose questions the user has answered, such as "quorums/1". If storage is unavailable, this set lasts only until
  * the page is closed.
  */
 const seenSteps = new Set<string>();
 
-/** Records that the user has answered this step's question and seen the result. */
+/** Records that the user has answered this step's question. */
 export function markStepSeen({ id }: AnyLesson, index: number): void {
   loadSeenSteps();
   seenSteps.add(`${id}/${index + 1}`);
   writeStored(STORAGE_KEY, [...seenSteps].join(' '));
 }
 
-/** Whether the user has seen all answers of a lesson. Jumping straight to the last step does not count. */
+/** Whether the user has answered all questions of a lesson. Jumping straight to the last step does not count. */
 export function isFinished({ id, steps }: AnyLesson): boolean {
   loadSeenSteps();
   return steps.every((_, index) => seenSteps.has(`${id}/${index + 1}`));

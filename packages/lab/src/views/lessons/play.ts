@@ -4,7 +4,7 @@
  */
 import type { RunStore } from '../../run/store.ts';
 import { findCorrectOption, findRun, parsePosition, type RingPosition, stepTimes } from './position.ts';
-import { beginStep, getProgress, hasStepBegun, markAnswerSeen, type Player } from './progress.ts';
+import { beginStep, getProgress, markAnswerSeen, type Player } from './progress.ts';
 
 /** Creates the player for a lesson that uses the cluster view, in which the replicas are drawn in a ring. */
 export function createRingPlayer(run: RunStore, { step, schedule, index }: RingPosition): Player {
@@ -40,17 +40,6 @@ export function enterStep(run: RunStore, position: RingPosition): void {
 function isRunLoadedForStep(run: RunStore, { lesson, schedule, index }: RingPosition): boolean {
   const { setup, changes } = findRun(lesson, schedule, index).plan;
   return JSON.stringify([run.setup.peek(), run.changes.peek()]) === JSON.stringify([setup, changes]);
-}
-
-/** Whether the user has switched to a run that does not belong to the lesson. */
-export function hasLeftLessonRun(run: RunStore): boolean {
-  const setup = run.setup.value;
-  const viewState = run.viewState.peek();
-  const position = parsePosition(viewState);
-  if (position === null || position.schedule === null || !hasStepBegun(viewState)) return false;
-  return (
-    JSON.stringify(setup) !== JSON.stringify(findRun(position.lesson, position.schedule, position.index).plan.setup)
-  );
 }
 
 /** Pauses playback at the question or the answer. Called whenever the time changes. */

@@ -1,5 +1,6 @@
 /** The user's progress in the current step. */
 import { signal } from '@preact/signals';
+import { readStored, writeStored } from '../../run/local-storage.ts';
 
 export interface Progress {
   /** Identifies the step in the URL, where it is stored as the view state. */
@@ -9,26 +10,31 @@ export interface Progress {
   readonly isAnswerSeen: boolean;
 }
 
-const progress = signal<Progress>({ stepId: '', guess: null, isAnswerSeen: false });
+/** The tab keeps the last guess, because the page reloads if a picture could not be loaded. */
+const STORAGE_KEY = 'polder-guess';
+
+const progress = signal<Progress>(
+  JSON.parse(readStored(STORAGE_KEY, 'sessionStorage') ?? 'null') ?? { stepId: '', guess: null, isAnswerSeen: false },
+);
 
 export function getProgress(stepId: string): Progress {
   return progress.value.stepId === stepId ? progress.value : { stepId, guess: null, isAnswerSeen: false };
 }
 
-/** Resets the progress for a new step. */
+/** Starts to play a step. The guess stays if the user returns to the step that they were last in. */
 export function beginStep(stepId: string): void {
-  progress.value = { stepId, guess: null, isAnswerSeen: false };
+  setGuess(stepId, getProgress(stepId).guess);
 }
 
-export function hasStepBegun(stepId: string): boolean {
-  return progress.peek().stepId === stepId;
+function setGuess(stepId: string, guess: number | null): void {
+  progress.value = { stepId, guess, isAnswerSeen: false };
+  writeStored(STORAGE_KEY, JSON.stringify(progress.value), 'sessionStorage');
 }
 
 /** Records the user's guess. Only the first guess counts; returns whether this was the first. */
 export function recordGuess(stepId: string, option: number): boolean {
-  const currentProgress = getProgress(stepId);
-  if (currentProgress.guess !== null) return false;
-  progress.value = { ...currentProgress, guess: option };
+  if (getProgress(stepId).guess !== null) return false;
+  setGuess(stepId, option);
   return true;
 }
 

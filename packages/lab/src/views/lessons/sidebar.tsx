@@ -10,10 +10,10 @@ import type { RunStore } from '../../run/store.ts';
 import { MembersTable } from '../cluster/members-table.tsx';
 import { LESSONS } from './catalog.ts';
 import { Welcome } from './contents.tsx';
-import { markStepSeen } from './finished.ts';
+import { findResumeStep, isFinished, markStepSeen } from './finished.ts';
 import { lessonTitle, preventLineBreaks } from './lesson.ts';
 import { createPicturePlayer, enterPicture } from './pictures/playback.ts';
-import { createRingPlayer, enterStep, hasLeftLessonRun, pauseAtStepTarget } from './play.ts';
+import { createRingPlayer, enterStep, pauseAtStepTarget } from './play.ts';
 import {
   clusterLinkTo,
   type LessonPosition,
@@ -28,9 +28,6 @@ import { getProgress, type Player, recordGuess } from './progress.ts';
 export function LessonSidebar({ run }: ViewProps): JSX.Element {
   const position = parsePosition(run.viewState.value);
   useSignalEffect(() => pauseAtStepTarget(run));
-  useSignalEffect(() => {
-    if (hasLeftLessonRun(run)) location.hash = '#cluster';
-  });
   if (position === null) return <Welcome />;
   return position.schedule === null ? (
     <PictureLessonText run={run} position={position} />
@@ -117,10 +114,11 @@ function Quiz(props: QuizProps): JSX.Element {
   const { guess, isAnswerSeen } = getProgress(viewState);
   const correctOption = isAnswerSeen ? player.getCorrectOption() : null;
   const isGuessWrong = correctOption !== null && guess !== null && guess !== correctOption;
-  // A normal effect runs after the next paint, and never if the user has left the step by then.
-  useLayoutEffect(() => {
-    if (isAnswerSeen) markStepSeen(position.lesson, position.index);
-  }, [isAnswerSeen]);
+  const onGuess = (option: number): void => {
+    if (!recordGuess(viewState, option)) return;
+    markStepSeen(position.lesson, position.index);
+    player.play();
+  };
   useEffect(() => {
     // Bring the picture back into view. In a small window, the user had to scroll past it to reach the answers.
     if (guess !== null) scrollToPicture();
@@ -151,7 +149,7 @@ function Quiz(props: QuizProps): JSX.Element {
             aria-keyshortcuts={String(i + 1)}
             aria-pressed={guess === i}
             aria-disabled={guess !== null}
-            onClick={() => recordGuess(viewState, i) && player.play()}
+            onClick={() => onGuess(i)}
           >
             <i aria-hidden="true" />
             <span>{text}</span>
@@ -211,6 +209,7 @@ function Answer({ viewState, position, player, step, scene }: QuizProps): JSX.El
 function LessonSummary({ position, scene }: LessonTextProps): JSX.Element {
   const { lesson, lessonNumber } = position;
   const nextLesson = LESSONS[lessonNumber];
+  const openStep = findResumeStep(lesson) ?? 0;
   const { link, text } = lesson.view ?? {
     // The Cluster view takes over the page's run only if that has loaded.
     link: scene === EMPTY_SCENE && position.schedule !== null ? clusterLinkTo(position) : '#cluster',
@@ -224,6 +223,12 @@ function LessonSummary({ position, scene }: LessonTextProps): JSX.Element {
           <li key={sentence}>{sentence}</li>
         ))}
       </ol>
+      {!isFinished(lesson) && (
+        <p class="answer">
+          This lesson gets its tick when you have guessed in every step.{' '}
+          <a href={stepLinkTo(lesson, openStep)}>Go to step {openStep + 1}</a>
+        </p>
+      )}
       <div class="acts">
         {nextLesson !== undefined && (
           <a class="act main" href={stepLinkTo(nextLesson, 0)} aria-keyshortcuts="Enter">
