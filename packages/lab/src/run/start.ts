@@ -1,4 +1,5 @@
 /** Starts an engine in a worker. */
+import { isServerReachable, reportLoadFailure } from '../page/load-failure.ts';
 import { RunStore } from './store.ts';
 
 /** Starts an engine and returns a `RunStore` connected to it. No run is open yet. */
@@ -6,9 +7,15 @@ export function createWorkerStore(): RunStore {
   const worker = new Worker(new URL('../engine/worker.ts', import.meta.url), { type: 'module' });
   const store = new RunStore({
     send: (message) => worker.postMessage(message),
-    listen: (onMessage) => worker.addEventListener('message', ({ data }) => onMessage(data)),
+    listen: (onMessage) =>
+      worker.addEventListener('message', async ({ data }) => {
+        // The engine loads most protocols on demand.
+        if (data.type === 'failed' && !(await isServerReachable())) reportLoadFailure();
+        else onMessage(data);
+      }),
   });
-  worker.addEventListener('error', () => {
+  worker.addEventListener('error', async () => {
+    if (!(await isServerReachable())) return reportLoadFailure();
     store.errorMessage.value = 'The engine cannot start. The server must send its files as text/javascript.';
   });
   return store;

@@ -1,5 +1,6 @@
 /** Playback state of the Consistency view: the snapshots of the replicas since the user's last action. */
 import { computed, signal } from '@preact/signals';
+import { watchWorker } from '../controls/worker-failure.ts';
 import { formatPlan, type Plan } from './actions.ts';
 import type { Latencies } from './quorums.ts';
 import type { RegisterSnapshot } from './register-cluster.ts';
@@ -36,6 +37,10 @@ export function play(plan: Plan, moment: number | null): void {
 
 function startWorker(): Worker {
   const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
+  watchWorker(newWorker, () => {
+    worker = null;
+    requestedPlan = '';
+  });
   newWorker.addEventListener('message', ({ data }: MessageEvent<WorkerResponse>) => {
     if (data.type === 'latencies') latencies.value = { ...data.latencies, members: data.members };
     else if (data.id === latestRequestId) addSnapshot(data.snapshot);

@@ -5,6 +5,7 @@
 
 import type { FleetSample } from '@polder/resilience/fleet/internal';
 import { signal } from '@preact/signals';
+import { watchWorker } from '../controls/worker-failure.ts';
 import { formatSettings, type Settings, toFleetOptions } from './settings.ts';
 
 export interface FleetResult {
@@ -46,6 +47,10 @@ function startPendingSimulation(): void {
 
 function startWorker(): Worker {
   const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
+  watchWorker(newWorker, () => {
+    worker = null;
+    runningSettings = null;
+  });
   newWorker.addEventListener('message', ({ data }: MessageEvent<readonly FleetSample[]>) => {
     const previousResult = fleetResult.peek();
     if (runningSettings !== null)

@@ -1,5 +1,6 @@
 /** Plays the frames of a step: first up to the question, then the answer. */
 import { batch, signal } from '@preact/signals';
+import { watchWorker } from '../../controls/worker-failure.ts';
 import type { PicturePosition } from '../position.ts';
 import { beginStep, getProgress, markAnswerSeen, type Player } from '../progress.ts';
 import { buildScript, type Frames, type FramesRequest, type FramesResponse } from './script.ts';
@@ -33,6 +34,7 @@ export function enterPicture(viewState: string, { lesson, index }: PicturePositi
 
 function startWorker(): Worker {
   const newWorker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
+  watchWorker(newWorker, () => (worker = null));
   newWorker.addEventListener(
     'message',
     ({ data: { id, frames, questionFrameIndex } }: MessageEvent<FramesResponse>) => {

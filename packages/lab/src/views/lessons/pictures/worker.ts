@@ -3,5 +3,6 @@ import { computeFrames } from './recordings.ts';
 import type { FramesRequest, FramesResponse } from './script.ts';
 
 addEventListener('message', ({ data: { id, script } }: MessageEvent<FramesRequest>) => {
-  void computeFrames(script).then((frames) => postMessage({ id, ...frames } satisfies FramesResponse));
+  // A rejection alone would not reach the page.
+  void computeFrames(script).then((frames) => postMessage({ id, ...frames } satisfies FramesResponse), reportError);
 });
