@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { ActionButton } from '../../page/action-button.tsx';
+import { reportLoadFailure } from '../../page/load-failure.ts';
 import type { ViewProps } from '../../page/views.ts';
 import { Sentence } from '../../ring/names.tsx';
 import { messageKey } from '../../ring/shapes.ts';
@@ -54,7 +55,11 @@ type GenericSidebarComponent = typeof import('./generic-sidebar.tsx').GenericSid
 function LazyGenericSidebar({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
   const [Component, setComponent] = useState<GenericSidebarComponent | null>(null);
   useEffect(
-    () => void import('./generic-sidebar.tsx').then(({ GenericSidebar }) => setComponent(() => GenericSidebar)),
+    () =>
+      void import('./generic-sidebar.tsx').then(
+        ({ GenericSidebar }) => setComponent(() => GenericSidebar),
+        reportLoadFailure,
+      ),
     [],
   );
   if (Component === null) return <div class="caption" />;

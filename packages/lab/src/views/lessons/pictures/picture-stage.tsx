@@ -1,6 +1,7 @@
 /** Loads and animates a lesson's custom picture. */
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { reportLoadFailure } from '../../../page/load-failure.ts';
 import type { PicturePosition } from '../position.ts';
 import { advanceFrame, createPicturePlayer, currentFrame } from './playback.ts';
 import { STAGE_LOADERS } from './stages.ts';
@@ -22,7 +23,7 @@ const FAST_FRAME_MS = 300;
 export function PictureStage({ position, viewState }: PictureStageProps): JSX.Element | null {
   const { picture } = position.lesson;
   const [stage, setStage] = useState<LoadedStage | null>(null);
-  useEffect(() => void STAGE_LOADERS[picture]().then(setStage), [picture]);
+  useEffect(() => void STAGE_LOADERS[picture]().then(setStage, reportLoadFailure), [picture]);
   const frame = currentFrame(position);
   const { isPlaying } = createPicturePlayer(position);
   const frameMs = stage?.frameMs ?? 0;
