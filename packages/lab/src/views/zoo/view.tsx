@@ -14,13 +14,25 @@ import { PROTOCOLS } from '../../run/setup.ts';
 import { displaySceneAt, type RunStore } from '../../run/store.ts';
 import { MembersTable } from '../cluster/members-table.tsx';
 import { bugsOfProtocol, findPaper, formatCitation, ZOO_PROTOCOLS, type ZooProtocol } from './bugs.ts';
-import { describeOutcome, type FailingRun, formatHeadline, getHunt, type Hunt, quizOptions } from './hunt.ts';
+import {
+  describeOutcome,
+  type FailingRun,
+  formatHeadline,
+  getHunt,
+  type Hunt,
+  parseFailingRun,
+  quizOptions,
+} from './hunt.ts';
 import { buildThumbnail, layOutSeedStrip, THUMBNAIL, type Thumbnail } from './pictures.ts';
 import { decorateRunPair, decorateScene } from './scenes.ts';
 import type { Search } from './search.ts';
 import type { RunStep } from './steps.ts';
 
-export const view: View = { Sidebar, Stage, describeRun };
+export const view: View = { Sidebar, Stage, describeRun, canReadState };
+
+function canReadState(viewState: string): boolean {
+  return ZOO_PROTOCOLS.some((id) => id === viewState) || parseFailingRun(viewState) !== null;
+}
 
 /** The ID of the form to which the list of bugs belongs. */
 const BUG_FORM_ID = 'mistakes';
