@@ -35,9 +35,16 @@ export default defineConfig({
     // TypeScript keeps its build info in dist/ too, so only the page's own files are replaced.
     emptyOutDir: false,
     assetsInlineLimit: 0,
-    modulePreload: { polyfill: false },
+    // The list of every view's chunks would be part of the first load. Without it, a view takes a round trip longer.
+    modulePreload: false,
     rolldownOptions: {
       ...rolldownOptions,
+      // Short names, because the first load lists the files of all views.
+      output: {
+        codeSplitting,
+        assetFileNames: 'assets/[hash:6][extname]',
+        chunkFileNames: 'assets/[name]-[hash:6].js',
+      },
       input: { index: 'index.html', lesson: 'lessons/index.html' },
     },
   },
