@@ -67,6 +67,30 @@ describe.skipIf(lacksChromium)('files in the lab', () => {
     await page.close();
   });
 
+  test('reads each of several logs by itself, and asks for them again after a reload', async () => {
+    const page = await openRunsView();
+    const logs = {
+      'ann.log': 'ann {"ann":1} local cart\nadds\n',
+      'ben.jsonl': JSON.stringify(RACING_EVENTS[1]),
+      'cy.log': 'cy {"cy":1}\nstarts\ncy {"cy":2}\nworks\n',
+    };
+    await dropFiles(page, { ...logs, 'cy.log': `${logs['cy.log']}cy {"cy":2}\nends\n` });
+    await page.getByRole('alert').filter({ hasText: 'Line 5 of cy.log has a wrong clock' }).waitFor();
+    await dropFiles(page, { 'a0.log': '', ...logs });
+    await waitForTitle(page, /^4 events of 3 processes/);
+    await page.getByText('1 race (concurrent events with one key)').waitFor();
+    await page.getByRole('searchbox').fill('works');
+    await page.keyboard.press('Enter');
+    await waitForSelectedEvent(page, /works \(line 3 of cy.log\)/);
+    // The search wraps, because "works" is the last event.
+    await page.getByRole('searchbox').fill('adds');
+    await page.keyboard.press('Enter');
+    await waitForSelectedEvent(page, /adds/);
+    await page.reload();
+    await page.getByRole('alert').filter({ hasText: 'The file is no longer open' }).waitFor();
+    await page.close();
+  });
+
   test('opens a trace of each scenario of polder hunt, and of no namesake', async () => {
     const page = await openRunsView();
     const record = (name: SearchName): Trace => {

@@ -2,7 +2,7 @@
 import { batch, untracked, useSignal, useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { parseAddress } from '../run/address.ts';
+import { malformedLinkError, parseAddress } from '../run/address.ts';
 import { enterView } from '../run/enter-view.ts';
 import { rememberScenario } from '../run/own-scenario.ts';
 import { setupTitle } from '../run/setup.ts';
@@ -15,6 +15,8 @@ import { listenForFileDrops } from './file-drops.ts';
 import { usePlaybackLoop } from './frames.ts';
 import { Icon, Logo } from './icons.tsx';
 import { onKey } from './keyboard-shortcuts.ts';
+import { leftViews, rememberView } from './left-views.ts';
+import { loadFailure, reportLoadFailure } from './load-failure.ts';
 import { hasShareSheet, share } from './share.ts';
 import { ThemeButton } from './theme-button.tsx';
 import { VIEWS, type View, type ViewEntry } from './views.ts';
@@ -26,17 +28,19 @@ const findViewEntry = (viewId: string): ViewEntry => VIEWS.find(({ id }) => id =
 export function Page({ run }: { readonly run: RunStore }): JSX.Element {
   const viewId = useSignal(DEFAULT_VIEW.id);
   useEffect(() => {
+    const onLeave = (): void => leaveView(run, findViewEntry(viewId.value));
     const onHashChange = (): void => {
       // Ignores hash changes that the page made itself.
-      if (location.hash !== shownHash) batch(() => openAddress(run, viewId));
+      if (location.hash === shownHash) return;
+      onLeave();
+      shownHash = location.hash;
+      batch(() => openAddress(run, viewId, location.hash));
     };
     onHashChange();
+    // The page is never unmounted.
     addEventListener('hashchange', onHashChange);
+    addEventListener('pagehide', onLeave);
     addEventListener('keydown', onKey);
-    return () => {
-      removeEventListener('hashchange', onHashChange);
-      removeEventListener('keydown', onKey);
-    };
   }, []);
   useSignalEffect(() => {
     // Switch to the view that matches the run. The Dare view (the opening challenge) needs a Dare run, and the Cluster
@@ -46,7 +50,7 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
     viewId.value = matchingView;
     writeHash(`#${matchingView}`);
   });
-  useEffect(() => listenForFileDrops((files) => void openFiles(run, files)), []);
+  useEffect(() => listenForFileDrops((files) => void openFiles(run, files).catch(reportLoadFailure)), []);
   useRepeatedClickGuard();
   const entry = findViewEntry(viewId.value);
   usePlaybackLoop(run, entry.isLive === true);
@@ -71,7 +75,6 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
 /** Opens dropped files in the Runs view, regardless of the current view. */
 async function openFiles(run: RunStore, files: readonly File[]): Promise<void> {
   (await import('../views/runs/view.tsx')).openDroppedFiles(run, files);
-  if (!location.hash.startsWith('#runs')) location.hash = '#runs';
 }
 
 /** The hash that the page has last opened or written. */
@@ -95,23 +98,52 @@ function writeHash(address: string, state: string | null = null): void {
   shownHash = location.hash;
 }
 
-function openAddress(run: RunStore, viewId: { value: string }): void {
-  shownHash = location.hash;
+function leaveView(run: RunStore, { id, hasRun }: ViewEntry): void {
+  if (shownHash === null) return;
+  // The address lags behind a run that is playing.
+  const link = hasRun && run.scene.value !== null && !shownHash.includes('/') ? run.toUrlFragment(id) : shownHash;
+  rememberView(id, { link, isPlaying: run.isPlaying.value, isOwnRun: run.openedFromLinkAtUs.value === null });
+}
+
+const linkTo = (viewId: string): string => leftViews[viewId]?.link || `#${viewId}`;
+
+function closeNotice(run: RunStore): void {
+  loadFailure.value = '';
+  run.errorMessage.value = '';
+}
+
+function openAddress(run: RunStore, viewId: { value: string }, hash: string): void {
+  closeNotice(run);
+  const [name = ''] = hash.slice(1).split(/[/?]/);
+  const entry = findViewEntry(name);
+  const rejectLink = ({ message }: Error): void =>
+    batch(() => {
+      openAddress(run, viewId, `#${entry.id}`);
+      run.errorMessage.value = message;
+    });
   try {
-    const address = parseAddress(location.hash);
-    const { view: id, plan, atUs, runHash, selection, viewState, scenarioPath: scriptPath } = address;
-    const { scenario: name = '', members } = plan.setup;
-    if (scriptPath !== undefined) rememberScenario({ name, members, scriptPath });
-    viewId.value = VIEWS.some((entry) => entry.id === id) ? id : DEFAULT_VIEW.id;
-    if (atUs !== null) run.open(plan, atUs, runHash);
-    else if (scriptPath !== undefined) run.openNewRun(plan.setup);
-    else if (viewState === '') enterView(run, viewId.value, address);
-    if (history.state === OWN_RUN) run.openedFromLinkAtUs.value = null;
+    if (name !== '' && name !== entry.id) throw malformedLinkError(`there is no view "${name}"`);
+    const address = parseAddress(hash);
+    const { plan, atUs, runHash, selection, viewState, scenarioPath: scriptPath } = address;
+    const { scenario = '', members } = plan.setup;
+    if (scriptPath !== undefined) rememberScenario({ name: scenario, members, scriptPath });
+    viewId.value = entry.id;
+    const left = Object.values(leftViews).find(({ link }) => link === hash);
+    if (atUs !== null) {
+      run.open(plan, atUs, runHash);
+      if (left?.isPlaying) run.play();
+    } else if (scriptPath !== undefined) run.openNewRun(plan.setup);
+    else if (viewState === '') enterView(run, entry.id, address);
+    if (history.state === OWN_RUN || left?.isOwnRun) run.openedFromLinkAtUs.value = null;
     run.selection.value = selection;
     run.viewState.value = viewState;
+    if (viewState === '') return;
+    void Promise.resolve(entry.load()).then((view) => {
+      if (viewId.value === entry.id && view.canReadState?.(viewState) !== true)
+        rejectLink(malformedLinkError(`${entry.name} cannot read "${viewState}"`));
+    }, reportLoadFailure);
   } catch (error) {
-    run.openNewRun(run.setup.value);
-    run.errorMessage.value = error instanceof Error ? error.message : String(error);
+    rejectLink(error as Error);
   }
 }
 
@@ -121,7 +153,7 @@ function ViewFrame({ entry, run }: { readonly entry: ViewEntry; readonly run: Ru
     return viewOrPromise instanceof Promise ? null : viewOrPromise;
   });
   useEffect(() => {
-    if (view === null) void Promise.resolve(entry.load()).then(setView);
+    if (view === null) void Promise.resolve(entry.load()).then(setView, reportLoadFailure);
   }, []);
   const Footer = view?.Footer;
   return (
@@ -143,13 +175,13 @@ function ViewFrame({ entry, run }: { readonly entry: ViewEntry; readonly run: Ru
 }
 
 function Notice({ run }: { readonly run: RunStore }): JSX.Element {
-  const text = run.errorMessage.value;
+  const text = loadFailure.value || run.errorMessage.value;
   return (
     <div role="status" class={text === '' ? 'notice empty' : 'notice'}>
       {text !== '' && (
         <>
           <span>{text}</span>
-          <button type="button" class="text" onClick={() => (run.errorMessage.value = '')}>
+          <button type="button" class="text" onClick={() => closeNotice(run)}>
             Close
           </button>
         </>
@@ -158,16 +190,10 @@ function Notice({ run }: { readonly run: RunStore }): JSX.Element {
   );
 }
 
-type SetupDialogView = typeof import('./setup-dialog.tsx').SetupDialog;
-type SaveDialogView = typeof import('../save/save-dialog.tsx').SaveDialog;
-
 interface HeaderProps {
   readonly run: RunStore;
   readonly view: ViewEntry;
 }
-
-const OWN_SCENARIO_NOTICE =
-  'Only your computer has this scenario, so others cannot open a link. Save the run as an HTML page, and send that.';
 
 function runLabel(faultSource: string, seed: number): string {
   if (faultSource.startsWith('trace-')) return 'trace';
@@ -175,36 +201,30 @@ function runLabel(faultSource: string, seed: number): string {
 }
 
 function Header({ run, view }: HeaderProps): JSX.Element {
-  const SetupDialog = useSignal<SetupDialogView | null>(null);
   const isCopied = useSignal(false);
-  const [saveDialog, setSaveDialog] = useState<{
-    readonly Dialog: SaveDialogView;
-    readonly reason: string;
-    readonly loaded: View;
-  } | null>(null);
   const { members, seed, faultSource, bug } = run.setup.value;
-  const openSaveDialog = async (reason: string): Promise<void> => {
-    setSaveDialog({ Dialog: (await import('../save/save-dialog.tsx')).SaveDialog, reason, loaded: await view.load() });
-  };
-  const openSetup = async (): Promise<void> => {
-    SetupDialog.value = (await import('./setup-dialog.tsx')).SetupDialog;
-  };
+  const openSaveDialog = (replacesLink: boolean): void =>
+    void import('../save/save-dialog.tsx')
+      .then((dialog) => dialog.openSaveDialog(run, view, replacesLink))
+      .catch(reportLoadFailure);
+  const openSetup = (): void =>
+    void import('./setup-dialog.tsx').then((dialog) => dialog.openSetupDialog(run), reportLoadFailure);
   const shareLink = async (): Promise<void> => {
     writeAddress(run, view);
-    if (view.hasRun && isOwnScenario(location.hash)) return openSaveDialog(OWN_SCENARIO_NOTICE);
+    if (view.hasRun && isOwnScenario(location.hash)) return openSaveDialog(true);
     isCopied.value = await share(run, location.hash);
     setTimeout(() => (isCopied.value = false), 2_000);
   };
   return (
     <header>
-      <a class="brand" href={`#${DEFAULT_VIEW.id}`} aria-label="Polder lab">
+      <a class="brand" href={view === DEFAULT_VIEW ? `#${view.id}` : linkTo(DEFAULT_VIEW.id)} aria-label="Polder lab">
         <Logo />
         <span>Polder</span>
       </a>
       <ViewMenu view={view} />
       {view.isLive !== true && (
         <>
-          <button type="button" class="text setup" aria-keyshortcuts="S" onClick={() => void openSetup()}>
+          <button type="button" class="text setup" aria-keyshortcuts="S" onClick={openSetup}>
             <span>
               {setupTitle(run.setup.value)}
               <span class="detail">
@@ -224,21 +244,11 @@ function Header({ run, view }: HeaderProps): JSX.Element {
         class="round quiet"
         aria-label="Save the run or the picture"
         aria-keyshortcuts="E"
-        onClick={() => void openSaveDialog('')}
+        onClick={() => openSaveDialog(false)}
       >
         <Icon name="save" />
       </button>
       <ThemeButton />
-      {saveDialog !== null && (
-        <saveDialog.Dialog
-          run={run}
-          view={view}
-          describeRun={saveDialog.loaded.describeRun}
-          reason={saveDialog.reason}
-          onClose={() => setSaveDialog(null)}
-        />
-      )}
-      {SetupDialog.value !== null && <SetupDialog.value run={run} onClose={() => (SetupDialog.value = null)} />}
     </header>
   );
 }
@@ -261,9 +271,13 @@ function ViewMenu({ view }: Pick<HeaderProps, 'view'>): JSX.Element {
         {listedViews.map(({ id, name }) => (
           <a
             key={id}
-            href={`#${id}`}
+            href={id === view.id ? `#${id}` : linkTo(id)}
             aria-current={id === view.id ? 'page' : undefined}
-            onClick={() => menu.current?.togglePopover(false)}
+            onClick={(event) => {
+              // The bare link leads to the list of lessons or bugs, but would discard the state of another view.
+              if (id === view.id && id !== 'lessons' && id !== 'zoo') event.preventDefault();
+              menu.current?.togglePopover(false);
+            }}
           >
             {name}
           </a>

@@ -74,6 +74,6 @@ describe('a page address (URL fragment)', () => {
     '#cluster?raft=5&at=soon',
     '#cluster?raft=5&do=<script>',
   ])('%s is rejected with a message', (hash) => {
-    expect(() => parseAddress(hash)).toThrow(/^This link is damaged: .*\. Here is a new run\.$/);
+    expect(() => parseAddress(hash)).toThrow(/^This link is damaged: .*\. Check that you copied all of it\.$/);
   });
 });

@@ -32,6 +32,7 @@ export interface Address {
 }
 
 const MEMBERS_MAX = 11;
+const PLAIN_FIELD = /^(seed|scenario|do|first|at|pick|view|engine|code)$/;
 
 export function formatAddress({ view, plan, atUs, selection, runHash, viewState }: Address): string {
   const { setup, changes, original } = plan;
@@ -59,14 +60,22 @@ export function parseAddress(hash: string): Address {
   const [view = '', ...viewState] = path.split('/');
   const fields = new URLSearchParams(query);
   const setup = parseSetup(fields);
+  // `parseSetup` skips a name or a value that it does not know.
+  const parsed: Record<string, unknown> = { course: setup.faultSource, bug: setup.bug, variant: setup.variant };
+  for (const [name, value] of fields) {
+    if (name !== setup.protocol && parsed[name] !== value && !PLAIN_FIELD.test(name))
+      throw malformedLinkError(`"${name}=${value}" is not known`);
+  }
   // In a run of `polder hunt`, the cluster size depends on the seed.
   const memberCount = setup.faultSource === 'none' ? setup.members : MEMBERS_MAX;
   const originalParts = fields.get('first')?.split('~') ?? null;
+  const changes = parseChanges(fields.get('do')?.split('~') ?? [], memberCount);
+  if (changes.length > 0 && !fields.has('at')) throw malformedLinkError('its end is missing');
   return {
     view,
     plan: {
       setup,
-      changes: parseChanges(fields.get('do')?.split('~') ?? [], memberCount),
+      changes,
       original:
         originalParts === null
           ? null
@@ -125,6 +134,7 @@ function formatChange({ atUs, change }: TimedChange): string {
 function parseChanges(encodedChanges: readonly string[], memberCount: number): TimedChange[] {
   const changes = encodedChanges.map((each) => {
     const [, atUs, type = '', args = ''] = /^(\d+):([a-z]+)([\d.-]*)$/.exec(each) ?? [];
+    if (atUs === undefined) throw malformedLinkError(`"${each}" is not a change`);
     return { atUs: parseNumber(atUs, 1e12), change: parseChange(type, args, memberCount) };
   });
   if (changes.some(({ atUs }, i) => atUs < (changes[i - 1]?.atUs ?? 0)))
@@ -178,10 +188,12 @@ function parseChange(type: string, args: string, memberCount: number): Change {
 
 function parseNumber(text: string | null | undefined, max: number): number {
   const number = /^\d{1,13}$/.test(text ?? '') ? Number(text) : Number.NaN;
-  if (!(number <= max)) throw malformedLinkError(`"${text ?? ''}" is not an integer from 0 to ${max}`);
-  return number;
+  if (number <= max) return number;
+  throw malformedLinkError(text ? `"${text}" is not an integer from 0 to ${max}` : 'a number is missing');
 }
 
-function malformedLinkError(reason: string): Error {
-  return new Error(`This link is damaged: ${reason}. Here is a new run.`);
+export function malformedLinkError(reason: string): Error {
+  // The reason quotes the link, which may be very long.
+  const shortReason = reason.replace(/(.{100}).+/, '$1…');
+  return new Error(`This link is damaged: ${shortReason}. Check that you copied all of it.`);
 }

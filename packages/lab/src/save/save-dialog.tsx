@@ -3,12 +3,22 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { ActionButton } from '../page/action-button.tsx';
-import type { View } from '../page/views.ts';
+import { closeDialog, showDialog } from '../page/show-dialog.ts';
+import type { View, ViewEntry } from '../page/views.ts';
 import type { RunStore } from '../run/store.ts';
 import { savePicture, type ViewToSave } from './save-picture.ts';
 import { saveRun } from './save-run.ts';
 
-export interface SaveDialogProps {
+const OWN_SCENARIO_NOTICE =
+  'Only your computer has this scenario, so others cannot open a link. Save the run as an HTML page, and send that.';
+
+export async function openSaveDialog(run: RunStore, view: ViewEntry, replacesLink: boolean): Promise<void> {
+  const { describeRun } = await view.load();
+  const reason = replacesLink ? OWN_SCENARIO_NOTICE : '';
+  showDialog(<SaveDialog run={run} view={view} describeRun={describeRun} reason={reason} onClose={closeDialog} />);
+}
+
+interface SaveDialogProps {
   readonly run: RunStore;
   readonly view: ViewToSave;
   readonly describeRun: View['describeRun'];
@@ -17,7 +27,7 @@ export interface SaveDialogProps {
   readonly onClose: () => void;
 }
 
-export function SaveDialog({ run, view, describeRun, reason, onClose }: SaveDialogProps): JSX.Element {
+function SaveDialog({ run, view, describeRun, reason, onClose }: SaveDialogProps): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
   const isBusy = useSignal(false);
   const shownRun = describeRun === undefined ? {} : describeRun(run);

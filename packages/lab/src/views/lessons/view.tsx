@@ -19,7 +19,14 @@ import { getProgress } from './progress.ts';
 import { LessonSidebar } from './sidebar.tsx';
 import { LessonFooter } from './time.tsx';
 
-export const view: View = { Sidebar: LessonSidebar, Stage, Footer: LessonFooter, describeRun };
+export const view: View = { Sidebar: LessonSidebar, Stage, Footer: LessonFooter, describeRun, canReadState };
+
+function canReadState(viewState: string): boolean {
+  const position = parsePosition(viewState);
+  if (position === null) return false;
+  const { lesson, index } = position;
+  return [lesson.id, `${lesson.id}/`, `${lesson.id}/${index + 1}`].includes(viewState);
+}
 
 function describeRun(run: RunStore): ShownRun | null {
   const position = parsePosition(run.viewState.value);

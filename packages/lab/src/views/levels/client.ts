@@ -3,7 +3,7 @@
 import type { Level } from '@polder/core/registers';
 import { signal } from '@preact/signals';
 import type { RunStore } from '../../run/store.ts';
-import { type Action, formatPlan, type Plan, parsePlan, withAction } from './actions.ts';
+import { type Action, DEFAULT_PLAN, formatPlan, type Plan, parsePlan, withAction } from './actions.ts';
 import { isPlaying, nextActionDelayUs, snapshotIndex } from './playback.ts';
 
 const MOMENT = /@(\d{1,3})$/;
@@ -13,6 +13,10 @@ export const nextWrite = signal<{ readonly member: number; readonly level: Level
 
 export function getPlan(run: RunStore): Plan {
   return parsePlan(run.viewState.value.replace(MOMENT, ''));
+}
+
+export function canReadState(viewState: string): boolean {
+  return parsePlan(viewState.replace(MOMENT, '')) !== DEFAULT_PLAN;
 }
 
 export function getMoment(run: RunStore): number | null {

@@ -6,6 +6,7 @@ import './runs.css';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { ActionButton } from '../../page/action-button.tsx';
+import { reportLoadFailure } from '../../page/load-failure.ts';
 import type { View, ViewProps } from '../../page/views.ts';
 import { formatAddress } from '../../run/address.ts';
 import type { RunStore } from '../../run/store.ts';
@@ -14,15 +15,23 @@ import { createReplayRequest, currentPlan, fileViewer as viewer } from './open-f
 import type { OpenRequest } from './opened-file.ts';
 import { Controls, Diagram, FindingView, Overview, SelectedEvent } from './viewer.tsx';
 
-export const view: View = { Sidebar: TextPanel, Stage: DiagramPanel };
+export const view: View = { Sidebar: TextPanel, Stage: DiagramPanel, canReadState };
 
-/** Identifies the last run or served file that this view handled, so that it is not opened again. */
+/** The view state while a file from the user's computer is open. A link cannot contain that file. */
+const LOCAL_FILE = 'local-file';
+
+/** The view state of what is open, or the plan of the page's run. It is not opened again when the user returns. */
 let lastOpenedKey = '';
 
-/** Opens the files that the user has dropped on any view. */
+function canReadState(viewState: string): boolean {
+  return viewState === LOCAL_FILE || SERVED_FILE.test(viewState) || EXAMPLES.some(({ id }) => id === viewState);
+}
+
+/** Opens the files that the user has chosen, or dropped on any view. */
 export function openDroppedFiles(run: RunStore, files: readonly File[]): void {
-  // Mark the page's run as already opened, so that it does not replace the dropped file.
-  lastOpenedKey = JSON.stringify(run.plan);
+  lastOpenedKey = LOCAL_FILE;
+  if (location.hash.startsWith('#runs') && !location.hash.includes('/')) run.viewState.value = LOCAL_FILE;
+  else location.hash = `#runs?view=${LOCAL_FILE}`;
   void viewer.openFiles(files);
 }
 
@@ -31,8 +40,8 @@ function TextPanel({ run }: ViewProps): JSX.Element {
     // Pause the page's run, because this view does not show its playback.
     run.pause();
     void openInitialFile(run).catch((error: Error) => viewer.fail(error.message));
-  }, []);
-  return <FilePanel viewer={viewer} onShowInCluster={() => void showInCluster()} />;
+  }, [run.viewState.value]);
+  return <FilePanel run={run} viewer={viewer} onShowInCluster={() => void showInCluster()} />;
 }
 
 function DiagramPanel(): JSX.Element | null {
@@ -53,26 +62,25 @@ function DiagramPanel(): JSX.Element | null {
  * 3. A default example.
  */
 async function openInitialFile(run: RunStore): Promise<void> {
-  const [, path, name] = SERVED_FILE.exec(run.viewState.peek()) ?? [];
-  if (path !== undefined && name !== undefined && path !== lastOpenedKey) {
-    lastOpenedKey = path;
-    return openServedFile(path, name);
-  }
   const viewState = run.viewState.peek();
-  if (EXAMPLES.some(({ id }) => id === viewState)) {
-    // Removes the example's name from the URL, so that a link copied later does not reopen the example.
-    run.viewState.value = '';
-    lastOpenedKey = JSON.stringify(run.plan);
+  if (viewState !== '') {
+    if (viewState === lastOpenedKey) return;
+    lastOpenedKey = viewState;
+    const [, path, name] = SERVED_FILE.exec(viewState) ?? [];
+    if (path !== undefined && name !== undefined) return openServedFile(path, name);
+    if (viewState === LOCAL_FILE)
+      throw new Error('The file is no longer open: a link cannot contain it. Open it again.');
     return openExample(viewer, viewState);
   }
+  const planKey = formatAddress({ view: '', plan: run.plan, atUs: null, selection: '', runHash: '', viewState });
   const setup = run.setup.peek();
   const isWorthOpening = setup.faultSource !== 'none' || run.recording?.endReason?.violation != null;
-  if (!isWorthOpening || JSON.stringify(run.plan) === lastOpenedKey) {
+  if (!isWorthOpening || planKey === lastOpenedKey) {
     const isIdle = viewer.progress.peek() === null && viewer.errorMessage.peek() === '';
     if (viewer.openedFile.peek() === null && isIdle) await openExample(viewer, 'stale-read');
     return;
   }
-  lastOpenedKey = JSON.stringify(run.plan);
+  lastOpenedKey = planKey;
   viewer.open(createReplayRequest(run));
 }
 
@@ -89,18 +97,17 @@ async function openServedFile(path: string, name: string): Promise<void> {
 async function showInCluster(): Promise<void> {
   const current = await currentPlan();
   if (current === null) return;
-  lastOpenedKey = JSON.stringify(current.plan);
   location.hash = formatAddress({ view: 'cluster', ...current, selection: '', runHash: '', viewState: '' });
 }
 
 // ── The text column ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-interface FilePanelProps {
+interface FilePanelProps extends ViewProps {
   readonly viewer: FileViewer;
   readonly onShowInCluster: () => void;
 }
 
-function FilePanel({ viewer, onShowInCluster }: FilePanelProps): JSX.Element {
+function FilePanel({ run, viewer, onShowInCluster }: FilePanelProps): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
   // `openedFile.told` is the replayed run, or null if the file is not a run.
   const openedFile = viewer.openedFile.value;
@@ -129,7 +136,7 @@ function FilePanel({ viewer, onShowInCluster }: FilePanelProps): JSX.Element {
             aria-label="File to open"
             onChange={({ currentTarget }) => {
               const files = [...(currentTarget.files ?? [])];
-              if (files.length > 0) void viewer.openFiles(files);
+              if (files.length > 0) openDroppedFiles(run, files);
               currentTarget.value = '';
             }}
           />
@@ -140,7 +147,7 @@ function FilePanel({ viewer, onShowInCluster }: FilePanelProps): JSX.Element {
           {EXAMPLES.map(({ id, name }, i) => (
             <>
               {i > 0 && ', '}
-              <button key={id} type="button" onClick={() => void openExample(viewer, id)}>
+              <button key={id} type="button" onClick={() => (run.viewState.value = id)}>
                 {name}
               </button>
             </>
@@ -214,7 +221,8 @@ const EXAMPLES: readonly Example[] = [
 async function openExample(viewer: FileViewer, id: string): Promise<void> {
   const example = EXAMPLES.find((each) => each.id === id);
   if (example === undefined) return;
-  const { default: text } = await example.load();
+  const text = (await example.load().catch(reportLoadFailure))?.default;
+  if (text === undefined) return;
   viewer.open({
     name: `Example: ${example.file}`,
     source: new TextEncoder().encode(text),
