@@ -59,7 +59,7 @@ export function Page({ run }: { readonly run: RunStore }): JSX.Element {
     if (view.isLive === true) return;
     // Playback would change the URL constantly, so it then follows only the user's changes.
     if (view.hasRun && run.isPlaying.value) {
-      if (run.changes.value.length > 0) untracked(() => writeAddress(run, view));
+      if (run.changes.value.length > 0) untracked(() => run.scene.value !== null && writeAddress(run, view));
     } else if (!view.hasRun || run.scene.value !== null) writeAddress(run, view);
   });
   return (
