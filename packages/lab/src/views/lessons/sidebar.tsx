@@ -226,7 +226,9 @@ function LessonSummary({ position, scene }: LessonTextProps): JSX.Element {
       {!isFinished(lesson) && (
         <p class="answer">
           This lesson gets its tick when you have guessed in every step.{' '}
-          <a href={stepLinkTo(lesson, openStep)}>Go to step {openStep + 1}</a>
+          <a href={stepLinkTo(lesson, openStep)}>
+            <u>Go to step {openStep + 1}</u>
+          </a>
         </p>
       )}
       <div class="acts">
