@@ -9,22 +9,28 @@ const RETRY_MS = 1_000;
 /** The notice for the user, or empty. */
 export const loadFailure = signal('');
 
-export function isServerReachable(): Promise<boolean> {
-  return fetch(import.meta.url, { method: 'HEAD', cache: 'no-store' }).then(
-    ({ status }) => status < 500,
-    () => false,
+/** Calls one of the two functions, depending on whether the page's server answers. */
+export function probeServer(onReachable: () => void, onUnreachable: () => void): void {
+  fetch(import.meta.url, { method: 'HEAD', cache: 'no-store' }).then(
+    ({ status }) => (status < 500 ? onReachable() : onUnreachable()),
+    onUnreachable,
   );
 }
 
 export function reportLoadFailure(): void {
-  void isServerReachable().then((isReachable) => {
-    // Reloading by itself would never end if a running server lacks the script.
-    const advice = isReachable ? 'Reload the page.' : 'The page reloads when its server is back.';
+  const report = (advice: string): void => {
     loadFailure.value = `A part of the lab could not be loaded. ${advice}`;
-    if (!isReachable) reloadWhenReachable();
-  });
+  };
+  probeServer(
+    // Reloading by itself would never end if a running server lacks the script.
+    () => report('Reload the page.'),
+    () => {
+      report('The page reloads when its server is back.');
+      reloadWhenReachable();
+    },
+  );
 }
 
 function reloadWhenReachable(): void {
-  setTimeout(async () => ((await isServerReachable()) ? location.reload() : reloadWhenReachable()), RETRY_MS);
+  setTimeout(() => probeServer(() => location.reload(), reloadWhenReachable), RETRY_MS);
 }

@@ -1,5 +1,5 @@
 /** Starts an engine in a worker. */
-import { isServerReachable, reportLoadFailure } from '../page/load-failure.ts';
+import { probeServer, reportLoadFailure } from '../page/load-failure.ts';
 import { RunStore } from './store.ts';
 
 /** Starts an engine and returns a `RunStore` connected to it. No run is open yet. */
@@ -8,15 +8,16 @@ export function createWorkerStore(): RunStore {
   const store = new RunStore({
     send: (message) => worker.postMessage(message),
     listen: (onMessage) =>
-      worker.addEventListener('message', async ({ data }) => {
+      worker.addEventListener('message', ({ data }) => {
         // The engine loads most protocols on demand.
-        if (data.type === 'failed' && !(await isServerReachable())) reportLoadFailure();
+        if (data.type === 'failed') probeServer(() => onMessage(data), reportLoadFailure);
         else onMessage(data);
       }),
   });
-  worker.addEventListener('error', async () => {
-    if (!(await isServerReachable())) return reportLoadFailure();
-    store.errorMessage.value = 'The engine cannot start. The server must send its files as text/javascript.';
-  });
+  worker.addEventListener('error', () =>
+    probeServer(() => {
+      store.errorMessage.value = 'The engine cannot start. The server must send its files as text/javascript.';
+    }, reportLoadFailure),
+  );
   return store;
 }
