@@ -63,7 +63,7 @@ describe.skipIf(lacksChromium)('moving through the lab', () => {
     for (const [hash, reason] of [
       ['#levels?view=3.1.2~0c1~50000w1eventual~60000w3stro', 'Consistency cannot read'],
       ['#load?view=retries.budg.800.5', 'Load cannot read'],
-      ['#lessons/quorums/99', 'Lessons cannot read'],
+      ['#lessons/quoru', 'Lessons cannot read'],
       ['#zoo?view=<b>raft', 'Bug zoo cannot read "<b>raft"'],
       ['#runs?view=hist', 'Traces cannot read'],
       ['#cluster?raft=5&do=4000', '"4000" is not a change'],

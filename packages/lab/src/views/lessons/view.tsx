@@ -21,11 +21,9 @@ import { LessonFooter } from './time.tsx';
 
 export const view: View = { Sidebar: LessonSidebar, Stage, Footer: LessonFooter, describeRun, canReadState };
 
+/** A step number beyond the last step leads to the summary. */
 function canReadState(viewState: string): boolean {
-  const position = parsePosition(viewState);
-  if (position === null) return false;
-  const { lesson, index } = position;
-  return [lesson.id, `${lesson.id}/`, `${lesson.id}/${index + 1}`].includes(viewState);
+  return /^[^/]+(\/([1-9]\d?)?)?$/.test(viewState) && parsePosition(viewState) !== null;
 }
 
 function describeRun(run: RunStore): ShownRun | null {
