@@ -23,7 +23,8 @@ export {
   type ShrinkSearchOptions,
 } from './search/shrink.ts';
 export * from './search/spec.ts';
-export { formatTrace, parseTrace, type Trace } from './search/trace.ts';
+export { type Trace } from './search/trace.ts';
+export { formatTrace, parseTrace } from './search/trace-file.ts';
 export * from './story/causal-slice.ts';
 export * from './story/drawing.ts';
 export * from './story/format.ts';

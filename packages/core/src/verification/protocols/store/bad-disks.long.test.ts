@@ -4,7 +4,7 @@ import { zeroedLogTail } from '../../simulation/faults/disks-and-clocks.ts';
 import { disk } from '../../simulation/faults/index.ts';
 import { Run } from '../../simulation/search/run.ts';
 import { unreachedConditions } from '../../simulation/search/search.ts';
-import { formatTrace, parseTrace } from '../../simulation/search/trace.ts';
+import { formatTrace, parseTrace } from '../../simulation/search/trace-file.ts';
 import { BUGS } from '../catalog.ts';
 import { paxosBadDisks } from '../paxos/searches.ts';
 import { generalRaft, raftBadDisks } from '../raft/searches.ts';

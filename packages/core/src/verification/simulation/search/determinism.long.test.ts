@@ -4,7 +4,7 @@ import { generalRaft } from '../../protocols/raft/searches.ts';
 import { EventQueue } from '../world/event-queue.ts';
 import { RandomStreams, STREAM_IDS } from '../world/random-streams.ts';
 import { Run } from './run.ts';
-import { formatTrace, parseTrace } from './trace.ts';
+import { formatTrace, parseTrace } from './trace-file.ts';
 
 const { spec } = generalRaft();
 

@@ -16,7 +16,7 @@ import { check } from './check.ts';
 import { type Scenario, scenario, swarm } from './scenario.ts';
 import { addReports, unreachedConditions } from './search.ts';
 import { milliseconds, type ScenarioOptions, seconds } from './spec.ts';
-import { parseTrace } from './trace.ts';
+import { parseTrace } from './trace-file.ts';
 
 /**
  * Workloads for the `Recorder` test members. The operation `tell` makes a member broadcast and then respond. The

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { formatTrace, parseTrace, type Trace } from './trace.ts';
+import { type Trace } from './trace.ts';
+import { formatTrace, parseTrace } from './trace-file.ts';
 
 const TRACE: Trace = {
   polder: 'trace',
