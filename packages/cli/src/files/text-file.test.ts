@@ -67,5 +67,6 @@ test('CLI modules read text through text-file.ts instead of calling readFileSync
     'simulate/hunt/report-page.ts',
     'simulate/init/databases.ts',
     'simulate/init/scenario-text.ts',
+    'simulate/threads/inspect-thread.ts',
   ]);
 });

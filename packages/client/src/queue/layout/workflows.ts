@@ -151,8 +151,8 @@ export function encodeWorkflow(workflow: Workflow): StoredWorkflow {
   const inbox = workflow.inbox.map((each): InboxItem => (lateNames.has(each.name) ? { name: '', late: each } : each));
   if ((round ?? receipts ?? cancellation ?? lateCallError) !== undefined)
     inbox.push({ name: '', notes: { round, receipts, cancellation, lateCallError } });
-  // Until 0.12: a sender of 0.10.0 gives no id, and looks for a repeat only among this round's entries. `null` makes that
-  // search throw before anything is stored. Nothing else of 0.10.0 that serves the queue reads a guarded job's entries.
+  // Until 0.12: a sender of 0.10.0 gives no id, and looks for a repeat only among this round's entries. `null` makes
+  // that search throw before anything is stored. Its workers do not read the entries of a guarded job.
   const steps = round === undefined ? history : [null, ...history];
   return {
     origin,
