@@ -31,8 +31,8 @@ export function findPlaybackStart(recording: Recording, { setup, changes }: Plan
   const firstElection = recording.markers.find(({ type }) => type === 'elected');
   if (firstElection === undefined || recording.endUs < firstElection.atUs + LEADER_RESTART_DELAY_US)
     return { type: 'wait' };
-  // Some protocols have a leader from the beginning.
-  if (firstElection.atUs === 0) return { type: 'show', atUs: LEADER_RESTART_DELAY_US };
+  // PBFT has a leader from the beginning, and no elections.
+  if (setup.protocol === 'pbft') return { type: 'show', atUs: LEADER_RESTART_DELAY_US };
   const { member } = firstElection;
   if (changes.length === 0) {
     const restart = [{ type: 'stop', member } as const, { type: 'start', member } as const];

@@ -49,6 +49,11 @@ describe('the default run', () => {
     expect(members.map(({ role }) => role)).toEqual(['follower', 'precandidate', 'follower', 'follower', 'follower']);
   });
 
+  test.each(['raft', 'paxos', 'pbft', 'registers'] as const)('starts under %s', async (protocol) => {
+    const { run } = await openRun({ ...DEFAULT_SETUP, protocol, seed: 1 });
+    expect(currentScene(run).members).toHaveLength(5);
+  });
+
   test('has a precomputed starting point that matches the result of findPlaybackStart', async () => {
     const { run, settle } = createTestRun();
     run.open({ setup: DEFAULT_SETUP, changes: [], original: null }, null, '');
