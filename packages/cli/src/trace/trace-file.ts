@@ -13,7 +13,7 @@ export const EVENT_LOG_EXTENSION = '.shiviz';
 const GOVECTOR_SUFFIX = '-Log.txt';
 const LOG_PATTERNS = `*${EVENT_LOG_EXTENSION} or *${GOVECTOR_SUFFIX}`;
 /** Matches the names of other files that may be event logs. */
-const POSSIBLE_LOG = /\.(?:log|jsonl?|ndjson|gz)$/;
+const POSSIBLE_LOG = /\.(?:log|jsonl|ndjson|gz)$/;
 
 /** The advice for users who have one log per process. */
 export const JOIN_ADVICE = 'join them: cat LOG1 LOG2 > all.log';

@@ -232,6 +232,18 @@ test('reads a directory of GoVector’s per-process logs, and prints a hint if g
   expect((await run('summary', logPathA, logPathA)).progress).toContain('give their directory, or join them');
 });
 
+test('counts an event once if a merged log repeats it, and ignores a log that has only its pattern', async () => {
+  const logs = { 'a-Log.txt': 'a {"a":1}\nsends\n', 'b-Log.txt': 'b {"a":1,"b":1}\nreceives\n' };
+  const header = '(?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)\n\n';
+  for (const [name, text] of Object.entries(logs)) writeLog(text, name);
+  writeLog(header + Object.values(logs).toReversed().join(''), 'all.shiviz');
+  writeLog(header, 'c.shiviz');
+  expect(await run('summary', directory)).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/2 events of 2 processes/),
+  });
+});
+
 test('reads each file of a directory in its own format, and names the file of a line', async () => {
   writeLog('', 'a0.shiviz');
   writeLog(

@@ -9,6 +9,9 @@ export interface LogFile {
   readonly text: string;
 }
 
+/** The line with a ShiViz log's pattern, and the next, which has the delimiter of its traces. */
+const HEADER_LINES = /^.*\(\?<clock>.*(?:\r?\n.*)?/;
+
 type FileTrace = ParsedTrace & { readonly file: string };
 
 interface Log {
@@ -45,7 +48,7 @@ export function joinLogs(files: readonly LogFile[], parseFile: (text: string) =>
 }
 
 function hasEvents({ text }: LogFile): boolean {
-  return text.trim() !== '' && text !== shiVizHeader('polder');
+  return text.replace(HEADER_LINES, '').trim() !== '';
 }
 
 function parseNamedFile(name: string, parseFile: () => ParsedTrace[]): ParsedTrace[] {
@@ -56,11 +59,34 @@ function parseNamedFile(name: string, parseFile: () => ParsedTrace[]): ParsedTra
   }
 }
 
+/** Returns a function that says whether an earlier file has the same event, as when one file is a merge of the others. */
+function createCopyDetector(parts: readonly FileTrace[]): (part: FileTrace, event: number) => boolean {
+  const fileCounts = new Map<string, number>();
+  for (const { table } of parts) {
+    const processes = new Set(
+      table.texts.map((_, event) => table.processes[table.processOf[event] as number] as string),
+    );
+    for (const process of processes) fileCounts.set(process, (fileCounts.get(process) ?? 0) + 1);
+  }
+  const firstFiles = new Map<string, string>();
+  return ({ file, table }, event) => {
+    const process = table.processes[table.processOf[event] as number] as string;
+    if (fileCounts.get(process) === 1) return false;
+    const clock = table.processes.map((name, slot) => [name, table.count(event, slot)]).filter(([, count]) => count);
+    const id = JSON.stringify([process, table.texts[event], clock.map(String).sort()]);
+    if (!firstFiles.has(id)) firstFiles.set(id, file);
+    return firstFiles.get(id) !== file;
+  };
+}
+
 function joinTraces(parts: readonly FileTrace[]): ParsedTrace {
   const joined = new EventTable();
-  for (const { file, table } of parts) {
+  const isCopy = createCopyDetector(parts);
+  for (const part of parts) {
+    const { file, table } = part;
     const slots = table.processes.map((process) => joined.slotOf(process));
     for (const [event, text] of table.texts.entries()) {
+      if (isCopy(part, event)) continue;
       const ownSlot = slots[table.processOf[event] as number] as number;
       const key = table.keys[table.keyOf(event)] ?? null;
       const copy = joined.append(ownSlot, table.kindOf(event), key, text, table.lineOf(event));
