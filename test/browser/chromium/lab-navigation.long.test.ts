@@ -54,8 +54,28 @@ describe.skipIf(lacksChromium)('moving through the lab', () => {
     await page.keyboard.press('s');
     await page.getByLabel('Protocol').selectOption('pbft');
     await page.getByRole('button', { name: 'Start' }).click();
-    await page.getByRole('region', { name: 'Cluster' }).waitFor();
+    await page.getByRole('heading', { name: /leads view 0/ }).waitFor();
     expect(await page.locator('header .setup').textContent()).toMatch(/^PBFT/);
+  });
+
+  test('Traces opens a run with faults that it has not shown yet', async () => {
+    const page = await open('#runs?view=log');
+    await page.getByRole('region', { name: 'Traces' }).locator('.words h1').waitFor();
+    for (const seed of [3, 4]) {
+      await page.goto(`${lab.url}#cluster?raft=5&seed=${seed}&course=hunt&at=100000`);
+      await page.getByRole('button', { name: /^Stop/ }).waitFor();
+      await goToView(page, 'Traces');
+      await page.locator('.words').getByText(`seed ${seed}`).first().waitFor();
+    }
+  });
+
+  test('a link opens although a site has added a field or a slash', async () => {
+    const page = await open('#cluster?paxos=3&seed=7&at=600000&utm_source=mail');
+    await page.getByRole('button', { name: /^Stop/ }).waitFor();
+    expect(await page.locator('header .setup').textContent()).toMatch(/Paxos/);
+    await page.goto(`${lab.url}#lessons/quorums/2/`);
+    await page.locator('.option').first().waitFor();
+    expect(await page.locator('.notice').textContent()).toBe('');
   });
 
   test('a damaged link says so in every view, until the user moves on', async () => {

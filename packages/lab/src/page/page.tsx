@@ -2,7 +2,7 @@
 import { batch, untracked, useSignal, useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { malformedLinkError, parseAddress } from '../run/address.ts';
+import { formatAddress, malformedLinkError, parseAddress } from '../run/address.ts';
 import { enterView } from '../run/enter-view.ts';
 import { rememberScenario } from '../run/own-scenario.ts';
 import { setupTitle } from '../run/setup.ts';
@@ -105,7 +105,13 @@ function leaveView(run: RunStore, { id, hasRun }: ViewEntry): void {
   rememberView(id, { link, isPlaying: run.isPlaying.value, isOwnRun: run.openedFromLinkAtUs.value === null });
 }
 
-const linkTo = (viewId: string): string => leftViews[viewId]?.link || `#${viewId}`;
+/** Leads to a view as the user has left it. But a run with faults of its own goes along to Traces, which explains it. */
+function linkTo(run: RunStore, view: string): string {
+  const link = leftViews[view]?.link ?? '';
+  const runLink = formatAddress({ view, plan: run.plan, atUs: null, selection: '', runHash: '', viewState: '' });
+  const bringsRun = view === 'runs' && run.plan.setup.faultSource !== 'none' && !link.startsWith(`${runLink}&at`);
+  return bringsRun || link === '' ? `#${view}` : link;
+}
 
 function closeNotice(run: RunStore): void {
   loadFailure.value = '';
@@ -217,11 +223,15 @@ function Header({ run, view }: HeaderProps): JSX.Element {
   };
   return (
     <header>
-      <a class="brand" href={view === DEFAULT_VIEW ? `#${view.id}` : linkTo(DEFAULT_VIEW.id)} aria-label="Polder lab">
+      <a
+        class="brand"
+        href={view === DEFAULT_VIEW ? `#${view.id}` : linkTo(run, DEFAULT_VIEW.id)}
+        aria-label="Polder lab"
+      >
         <Logo />
         <span>Polder</span>
       </a>
-      <ViewMenu view={view} />
+      <ViewMenu run={run} view={view} />
       {view.isLive !== true && (
         <>
           <button type="button" class="text setup" aria-keyshortcuts="S" onClick={openSetup}>
@@ -254,7 +264,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
 }
 
 /** The list of views. In a narrow window it collapses into a native popover menu. */
-function ViewMenu({ view }: Pick<HeaderProps, 'view'>): JSX.Element {
+function ViewMenu({ run, view }: HeaderProps): JSX.Element {
   // The URL contains the server's secret if and only if the server is connected to a real cluster.
   const hasRealCluster = new URLSearchParams(location.search).has('secret');
   const listedViews = VIEWS.filter(
@@ -271,7 +281,7 @@ function ViewMenu({ view }: Pick<HeaderProps, 'view'>): JSX.Element {
         {listedViews.map(({ id, name }) => (
           <a
             key={id}
-            href={id === view.id ? `#${id}` : linkTo(id)}
+            href={id === view.id ? `#${id}` : linkTo(run, id)}
             aria-current={id === view.id ? 'page' : undefined}
             onClick={(event) => {
               // The bare link leads to the list of lessons or bugs, but would discard the state of another view.

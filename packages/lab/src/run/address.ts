@@ -32,7 +32,6 @@ export interface Address {
 }
 
 const MEMBERS_MAX = 11;
-const PLAIN_FIELD = /^(seed|scenario|do|first|at|pick|view|engine|code)$/;
 
 export function formatAddress({ view, plan, atUs, selection, runHash, viewState }: Address): string {
   const { setup, changes, original } = plan;
@@ -60,10 +59,10 @@ export function parseAddress(hash: string): Address {
   const [view = '', ...viewState] = path.split('/');
   const fields = new URLSearchParams(query);
   const setup = parseSetup(fields);
-  // `parseSetup` skips a name or a value that it does not know.
+  // `parseSetup` skips a value that it does not know. Other sites add fields, so an unknown one must only be whole.
   const parsed: Record<string, unknown> = { course: setup.faultSource, bug: setup.bug, variant: setup.variant };
   for (const [name, value] of fields) {
-    if (name !== setup.protocol && parsed[name] !== value && !PLAIN_FIELD.test(name))
+    if (value === '' || (Object.hasOwn(parsed, name) && parsed[name] !== value))
       throw malformedLinkError(`"${name}=${value}" is not known`);
   }
   // In a run of `polder hunt`, the cluster size depends on the seed.

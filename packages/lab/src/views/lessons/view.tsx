@@ -23,7 +23,7 @@ export const view: View = { Sidebar: LessonSidebar, Stage, Footer: LessonFooter,
 
 /** A step number beyond the last step leads to the summary. */
 function canReadState(viewState: string): boolean {
-  return /^[^/]+(\/([1-9]\d?)?)?$/.test(viewState) && parsePosition(viewState) !== null;
+  return /^[^/]+(\/[1-9]\d?)?\/?$/.test(viewState) && parsePosition(viewState) !== null;
 }
 
 function describeRun(run: RunStore): ShownRun | null {
