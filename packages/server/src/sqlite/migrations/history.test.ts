@@ -39,6 +39,15 @@ describe.each([
     expect(readLog()).toBe('a b d e');
   });
 
+  it('is refused after a rename, although the same member has been given its former version', async () => {
+    const { database, readLog } = open();
+    await expect(database.start(list('a b'), list('x'), list('a c'))).rejects.toThrow(
+      'the applied ["b"] are not listed',
+    );
+    await database.start(list('x'), list('a b'), list('a b d'));
+    expect(readLog()).toBe('a b x d');
+  });
+
   it('is told that a squash must also name the parts that the database lacks', async () => {
     const { database } = open();
     await database.start(list('a'));
