@@ -122,8 +122,8 @@ const LOG_WIDTH_BELOW = { few: 118, many: 82 } as const;
 const ELLIPSIS = { text: '…', style: 'ellipsis', width: 8 } as const;
 /** The width that a client occupies beside the first replica in a narrow picture. */
 const CLIENT_WIDTH = 44;
-/** How far the first replica's log must move down to pass below that client. */
-const BELOW_CLIENT_OFFSET = 27;
+/** The distance between the rows of a log that wraps before that client. */
+const LOG_ROW_HEIGHT = 20;
 /** Half the width of the role and term label under a replica. */
 const ROLE_HALF_WIDTH = 64;
 /** The height of a log entry in a narrow picture. A message's label is about as high. */
@@ -342,9 +342,16 @@ function cellShapes(
   const usedWidth = rowWidth(cells);
   const centred = Math.max(0, Math.min(width - usedWidth, corner.x - usedWidth / 2));
   let x = side === 'right' ? corner.x : side === 'left' ? corner.x - usedWidth : centred;
-  // Named entries may need more room than there is beside a client. They then pass below it.
-  const y = corner.y + (clientMargin > 0 && side !== 'below' && usedWidth > space ? BELOW_CLIENT_OFFSET : 0);
+  // Named entries may need more room than there is beside a client. They then wrap, to stay near their own replica.
+  const wraps = clientMargin > 0 && side !== 'below' && usedWidth > space;
+  const rowStart = side === 'right' ? corner.x : clientMargin;
+  let { y } = corner;
+  if (wraps) x = rowStart;
   return cells.map((cell) => {
+    if (wraps && x > rowStart && x + cell.width > rowStart + space) {
+      x = rowStart;
+      y += LOG_ROW_HEIGHT;
+    }
     const shape = { ...cell, x, y };
     x += cell.width + gap;
     return shape;

@@ -69,10 +69,13 @@ export function listComparisonFaults(sentence: string, scenes: RunPair<Scene>, s
   return first === second ? [...faults, 'the drawings are identical'] : faults;
 }
 
-/** Returns the log entries of a narrow drawing that lie on a replica's halo or a client, or beyond the edge. */
+/** An entry beside the first replica looks like its neighbour's if it is nearer than this to that neighbour's halo. */
+const MIN_CLEARANCE = 4;
+
+/** Returns the log entries of a narrow drawing that touch a replica's halo or a client, or lie beyond the edge. */
 export function listCoveredEntries(scene: Scene, size: Size): string[] {
   const { replicas, clients, layout } = drawScene(scene, size);
-  return replicas.flatMap(({ name, cells }) =>
+  return replicas.flatMap(({ name, side, cells }) =>
     cells
       .filter(({ style }) => style !== 'ellipsis')
       .flatMap(({ x, y, width, text }) => {
@@ -80,7 +83,11 @@ export function listCoveredEntries(scene: Scene, size: Size): string[] {
         const gapX = (toX: number): number => Math.max(0, x - toX, toX - x - width);
         const gapY = (toY: number): number => Math.max(0, y - 6 - toY, toY - (y - 6) - NARROW_CELL_HEIGHT);
         return [
-          ...replicas.filter((each) => Math.hypot(gapX(each.x), gapY(each.y)) < layout.haloRadius - 1),
+          ...replicas.filter(
+            (each) =>
+              Math.hypot(gapX(each.x), gapY(each.y)) <
+              layout.haloRadius + (each.name === name || side === 'below' ? -1 : MIN_CLEARANCE),
+          ),
           ...clients.filter((each) => Math.max(gapX(each.x), gapY(each.y)) < each.halfWidth),
           ...(x < 0 || x + width > size.width ? [{ name: 'the edge' }] : []),
         ].map((cover) => `${cover.name} covers ${text} at ${name}`);
