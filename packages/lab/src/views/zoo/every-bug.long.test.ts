@@ -16,7 +16,7 @@ import type { Recording } from '../../run/recording.ts';
 import { sceneAt } from '../../run/scene.ts';
 import { displaySceneAt } from '../../run/store.ts';
 import { ZOO_BUGS } from './bugs.ts';
-import { decorateRunPair } from './scenes.ts';
+import { decorateRunPair, isSameOperation } from './scenes.ts';
 import { stepText } from './steps.ts';
 import type { Symptom } from './symptoms.ts';
 
@@ -98,6 +98,23 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol, faults, symptom, comp
         expect(Object.values(scenes).flatMap((scene) => listCoveredEntries(scene, size))).toEqual([]);
       }
       if (difference !== null) expect(findFalseDifference(difference.sentence, scenes, recordings)).toBe(null);
+    });
+
+    test('gives a request the same client in the story and in the comparison', async () => {
+      const { seed, steps, drawnSceneAt, compareRuns } = await getFailingRun(i);
+      const comparison = await compareRuns();
+      const { recordings, difference, requests } = comparison;
+      const request = requests[difference?.requestIndex ?? -1];
+      const step = steps.find(({ operations }) => operations.some((each) => request && isSameOperation(each, request)));
+      if (difference === null || step === undefined) return;
+      const { withRule, withoutRule } = recordings;
+      const { atUs } = difference;
+      const scenes = { withRule: sceneAt(withRule, atUs, 0), withoutRule: sceneAt(withoutRule, atUs, 0) };
+      const compared = decorateRunPair(scenes, steps, comparison).withoutRule.clients ?? [];
+      // The story may show the request while it is pending, and the comparison when it is answered.
+      const told = [step.atUs, request?.end?.atUs ?? 0].flatMap((timeUs) => drawnSceneAt(timeUs).clients ?? []);
+      for (const { name, bubbleText } of compared.filter((client) => client.bubbleText !== ''))
+        expect(told, `seed ${seed}`).toContainEqual(expect.objectContaining({ name, bubbleText }));
     });
 
     // A later run may have diverged so early that only its end can be compared.

@@ -46,19 +46,30 @@ interface CastOperation {
   readonly avatar: number;
 }
 
-/**
- * Returns the operations to display in a scene. At the time of a step, an avatar displays nothing but the operation
- * that the step's text mentions. The two operations that contradict each other at the end get different avatars.
- */
-function castOperations({ atUs, members }: Scene, steps: readonly RunStep[]): CastOperation[] {
+/** Returns all operations that the steps mention. The two that contradict each other at the end get different avatars. */
+function castStory(steps: readonly RunStep[], memberCount: number): CastOperation[] {
   const operations = [...new Set(steps.flatMap((step) => step.operations))].sort(
     (a, b) => a.invokedAtUs - b.invokedAtUs,
   );
-  const avatars = assignAvatars(operations, members.length);
+  const avatars = assignAvatars(operations, memberCount);
   const [earlier, read] = steps.at(-1)?.operations ?? [];
   if (earlier !== undefined && read !== undefined)
     avatars[operations.indexOf(read)] = 1 - (avatars[operations.indexOf(earlier)] ?? 0);
-  const cast = operations.map((operation, i) => ({ operation, avatar: avatars[i] ?? 0 }));
+  return operations.map((operation, i) => ({ operation, avatar: avatars[i] ?? 0 }));
+}
+
+/** Returns one request with the avatar that it has in the story, if the story mentions it. */
+function castRequest(request: ClientOperation, steps: readonly RunStep[], memberCount: number): CastOperation {
+  const inStory = castStory(steps, memberCount).find(({ operation }) => isSameOperation(operation, request));
+  return inStory ?? { operation: request, avatar: assignAvatars([request], memberCount)[0] ?? 0 };
+}
+
+/**
+ * Returns the operations to display in a scene. At the time of a step, an avatar displays nothing but the operation
+ * that the step's text mentions.
+ */
+function castOperations({ atUs, members }: Scene, steps: readonly RunStep[]): CastOperation[] {
+  const cast = castStory(steps, members.length);
   const mentioned = cast.filter(({ operation }) =>
     steps.some((step) => step.atUs === atUs && step.operations.includes(operation)),
   );
@@ -111,7 +122,7 @@ export function decorateRunPair(
     withRule.atUs <= (difference?.atUs ?? 0) &&
     differingRequest.end?.atUs !== recordings.withoutRule.endUs;
   const cast = showsOnlyDifference
-    ? [{ operation: differingRequest, avatar: assignAvatars([differingRequest], withRule.members.length)[0] ?? 0 }]
+    ? [castRequest(differingRequest, highlightedSteps, withRule.members.length)]
     : castOperations(withoutRule, highlightedSteps);
   const decorated = addClients(withoutRule, highlightedSteps, cast);
   if (cast.length === 0) return { withRule, withoutRule: decorated };
