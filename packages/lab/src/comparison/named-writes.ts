@@ -10,13 +10,13 @@ export function listNamedWrites(caption: SentenceParts): string[] {
 
 /**
  * Marks the writes that a caption names, so that a shortened log leaves out other entries. Of a repeated write, the
- * newest copy is marked. So is the copy before it, unless another named write needs that room.
+ * newest copy is marked. So is the copy before it if the caption names that write first, as its subject.
  */
 export function markNamedWrites(scene: Scene, caption: SentenceParts): Scene {
-  const writes = new Set(listNamedWrites(caption));
-  const maxCopies = writes.size === 1 ? 2 : 1;
+  const writes = listNamedWrites(caption);
   return mapEntries(scene, (entry, i, log) =>
-    writes.has(entry.text) && log.slice(i).filter(({ text }) => text === entry.text).length <= maxCopies
+    writes.includes(entry.text) &&
+    log.slice(i).filter(({ text }) => text === entry.text).length <= (entry.text === writes[0] ? 2 : 1)
       ? { ...entry, isNamed: true }
       : entry,
   );

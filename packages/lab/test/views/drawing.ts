@@ -39,13 +39,13 @@ function listLabels(messages: RingShapes['messages']): string[] {
 export function listUndrawn(caption: string, scene: Scene, size: Size): string[] {
   const { replicas } = drawScene(scene, size);
   const writes = (caption.match(/[xy]\s=\s\d+/g) ?? []).map((write) => write.replaceAll(/\s/g, ''));
-  const copyCount = caption.includes('into its log a second time') ? 2 : 1;
+  const countCopies = (write: string): number => (caption.includes('a second time') && write === writes[0] ? 2 : 1);
   const hiddenEntries = replicas.flatMap(({ id, name, cells }) =>
     writes
       .filter(
         (write) =>
           cells.filter(({ text }) => text.split(' ')[0] === write).length <
-          Math.min(copyCount, scene.members[id - 1]?.log.filter(({ text }) => text === write).length ?? 0),
+          Math.min(countCopies(write), scene.members[id - 1]?.log.filter(({ text }) => text === write).length ?? 0),
       )
       .map((write) => `${write} at ${name}`),
   );
