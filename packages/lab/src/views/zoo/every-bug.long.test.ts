@@ -183,6 +183,21 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol, faults, symptom, comp
     });
   }
 
+  if (faults === 'clocks') {
+    test('draws the wrong clock in the story and in both compared runs', async () => {
+      const { recording, steps, drawnSceneAt, compareRuns } = await getFirstFailingRun();
+      const comparison = await compareRuns();
+      const step = steps.find(({ headline }) => toPlainText(headline).startsWith('B has a wrong clock.'));
+      const atUs = comparison.difference?.atUs ?? 0;
+      const withRule = sceneAt(comparison.recordings.withRule, atUs, 0);
+      const compared = decorateRunPair({ withRule, withoutRule: sceneAt(recording, atUs, 0) }, steps, comparison);
+      for (const scene of [drawnSceneAt(step?.atUs ?? 0), compared.withRule, compared.withoutRule]) {
+        for (const size of COMPARED_SIZES)
+          expect(drawScene(scene, size).replicas.map(({ role }) => role)).toEqual(['', 'slow clock', '']);
+      }
+    });
+  }
+
   if (id === 'b7-executes-repeats') {
     test('its steps name the repeated write whose value the last read returns', async () => {
       const { recording, steps } = await getFirstFailingRun();

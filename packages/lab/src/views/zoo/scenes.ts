@@ -15,7 +15,10 @@ import { findStepIndex, type RunStep, stepText } from './steps.ts';
 
 /** Adds the clients and terms that the steps mention to a scene, and marks the named and the lost writes. */
 export function decorateScene(recording: Recording, scene: Scene, steps: readonly RunStep[]): Scene {
-  const marked = markNamedWrites(addTerms(recording, scene, steps), stepText(steps[findStepIndex(steps, scene.atUs)]));
+  const marked = markNamedWrites(
+    addClocks(recording, addTerms(recording, scene, steps)),
+    stepText(steps[findStepIndex(steps, scene.atUs)]),
+  );
   return addClients(marked, steps, castOperations(scene, steps));
 }
 
@@ -38,6 +41,19 @@ function addTerms(recording: Recording, scene: Scene, steps: readonly RunStep[])
   });
   const withTerms = { ...scene, members, ...(!isByzantineProtocol(scene) && { showsTerms: true }) };
   return showEntryTerms(withTerms, (entry) => keys.includes(entryKey(entry)));
+}
+
+/** Labels each replica whose clock has jumped, because a log entry does not show its timestamp. */
+function addClocks({ faults }: Recording, scene: Scene): Scene {
+  const members = scene.members.map((member) => {
+    const offsetMs = faults.reduce(
+      (sum, { atUs, fault }) =>
+        atUs <= scene.atUs && fault.type === 'clock' && fault.member === member.id ? sum + fault.stepMs : sum,
+      0,
+    );
+    return offsetMs === 0 ? member : { ...member, roleLabel: offsetMs < 0 ? 'slow clock' : 'fast clock' };
+  });
+  return { ...scene, members };
 }
 
 /** An operation, and the avatar that displays it. */
@@ -112,7 +128,10 @@ export function decorateRunPair(
 ): RunPair<Scene> {
   const { recordings, difference, requests } = comparison;
   const decorate = (run: keyof RunPair<Scene>): Scene =>
-    markNamedWrites(addTerms(recordings[run], scenes[run], highlightedSteps), stepText(highlightedSteps.at(-1)));
+    markNamedWrites(
+      addClocks(recordings[run], addTerms(recordings[run], scenes[run], highlightedSteps)),
+      stepText(highlightedSteps.at(-1)),
+    );
   const withRule = decorate('withRule');
   const withoutRule = decorate('withoutRule');
   const differingRequest = requests[difference?.requestIndex ?? -1];
