@@ -28,12 +28,13 @@ export function extendUntilRead(bugScenario: BugScenario, bug: ZooBug, trace: Tr
   }).play();
   if (report.violation === null || report.trace === null) return null;
   const { spec } = bugScenario.createScenario(bug, () => null, new Map(), true);
-  const scripts = candidateScripts(report, bugScenario.findLostWrites?.(report, writeIndexes) ?? []);
+  const lostValues = bugScenario.findLostWrites?.(report, writeIndexes) ?? [];
+  const scripts = candidateScripts(report, lostValues);
   for (const delayUs of HEAL_DELAYS_US) {
     const healedUs = report.violation.atUs + delayUs;
     for (const steps of scripts) {
       const script = [...steps, faultStep(healedUs, { type: 'heal' })];
-      const extended = appendRead(spec, { ...report.trace, scenario: spec.name, script }, healedUs);
+      const extended = appendRead(spec, { ...report.trace, scenario: spec.name, script }, healedUs, lostValues);
       if (extended !== null) return extended;
     }
   }
@@ -79,9 +80,15 @@ function faultStep(atUs: number, injectedFault: Fault): ScriptStep {
 
 /**
  * Adds a read by the client that made the last acknowledged write of `x`. Returns the trace if the checker rejects the
- * result, or else null.
+ * result, or else null. That write must be among `lostValues`, if they are known: a read can also miss a later write
+ * that every log holds, and the story would then be about the wrong value.
  */
-function appendRead(spec: AnyScenario['spec'], lostWriteTrace: Trace, healedUs: number): Trace | null {
+function appendRead(
+  spec: AnyScenario['spec'],
+  lostWriteTrace: Trace,
+  healedUs: number,
+  lostValues: readonly unknown[],
+): Trace | null {
   const runUntil = (script: Script, endUs: number) => {
     // Extend the fault phase (`troubleUs`), because the simulator repairs all faults when that phase ends.
     const troubleUs = endUs + AFTER_HEALING.timeoutUs;
@@ -105,6 +112,7 @@ function appendRead(spec: AnyScenario['spec'], lostWriteTrace: Trace, healedUs: 
     )?.value;
     const write = scriptOperations(lostWriteTrace).find(({ f, value }) => f === 'write' && value === acknowledgedValue);
     if (write === undefined || beforeRead.run.hasEnded) return null;
+    if (lostValues.length > 0 && !lostValues.includes(write.value)) return null;
     const leaders = simulation.ids.filter((id) => beforeRead.run.simulation.member(id).status()?.leads === true);
     // Paxos replicas may diverge permanently. Then the leader can have the write while another replica lacks it, so try
     // reading from each replica.

@@ -88,12 +88,12 @@ describe('the step-by-step explanation of a failing run', () => {
     expect(new Set(copies.map(({ isLost }) => isLost))).toEqual(new Set([true]));
   });
 
-  test('marks a write that all logs hold as lost only at the replica that has not applied it', async () => {
-    const { lastStep, drawnSceneAt } = await findFailingRun('s1-half-chooses');
+  test('is about the write that logs lack, not about a later write that all logs hold', async () => {
+    const { seed, lastStep, drawnSceneAt } = await findFailingRun('s1-half-chooses');
     const { members } = drawnSceneAt(lastStep.atUs);
-    expect(members.every(({ log }) => log.some(({ text }) => text === lastStep.lostWrite))).toBe(true);
-    const marked = members.filter(({ log }) => log.some(({ isLost }) => isLost)).map(({ name }) => name);
-    expect(lastStep.title).toBe(`x = 8 is lost at ${marked.join()}`);
+    const lacking = members.filter(({ log }) => !log.some(({ text }) => text === lastStep.lostWrite));
+    expect({ seed, title: lastStep.title }).toEqual({ seed: 1, title: 'x = 6 is lost' });
+    expect(lacking.map(({ name }) => name)).toEqual(['A', 'E']);
   });
 
   test('draws a replica as stopped as soon as it notices a contradiction', async () => {
