@@ -11,6 +11,7 @@ import {
 import { findFalseDifference, listFalseSentences } from '../../../test/views/zoo/claims.ts';
 import { findFailingRun } from '../../../test/views/zoo/failing.ts';
 import { buildFrame } from '../../comparison/frame.ts';
+import { listNamedWrites } from '../../comparison/named-writes.ts';
 import { toPlainText } from '../../ring/names.tsx';
 import type { Recording } from '../../run/recording.ts';
 import { sceneAt } from '../../run/scene.ts';
@@ -129,6 +130,17 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol, faults, symptom, comp
           const request = lastStep.operations.at(symptom === 'answers the last read' ? -1 : 0);
           expect(requests[difference?.requestIndex ?? -1]).toEqual(request);
         }
+      });
+    }
+
+    if (guarantee === 'replicas agree') {
+      test('draws each of the conflicting writes at no more than two replicas', async () => {
+        const { seed, lastStep, drawnSceneAt } = await getFailingRun(i);
+        const { members } = drawnSceneAt(lastStep.atUs);
+        const copyCounts = listNamedWrites(lastStep.headline).map(
+          (write) => members.filter(({ log }) => log.some(({ text }) => text === write)).length,
+        );
+        expect(Math.max(...copyCounts), `seed ${seed}`).toBe(2);
       });
     }
 

@@ -55,20 +55,29 @@ function createScenario(bug: ZooBug): AnyScenario {
 
 /**
  * A disagreement is visible only if two honest replicas have executed different writes at its sequence number. The
- * diagram shows neither reads nor the entries that a snapshot has replaced.
+ * diagram shows neither reads nor the entries that a snapshot has replaced. The third honest replica must have neither
+ * write, because three copies look like a proper quorum.
  */
 function isViolationVisible({ simulation }: AnyRun, { violation }: RunReport): boolean {
   if (violation?.rule !== 'Agreement') return true;
   const sequence = violation.details?.index ?? 0;
-  const batches = simulation.ids.flatMap((id) => {
+  const honestReplicas = simulation.ids.filter((id) => id !== LIAR).map((id) => {
     const member = simulation.member(id);
     const { commitIndex = 0 } = engine.toMemberState?.({ ...member.status() }) ?? {};
-    if (id === LIAR || commitIndex < sequence) return [];
     const { snapshotIndex = sequence, entries = [] } = engine.readLog?.(member.process as object) ?? {};
     const writes = entries.filter(({ index, text }) => Math.ceil(index) === sequence && text !== '');
-    return snapshotIndex < sequence ? [writes.map(({ text }) => text).join()] : [];
+    return {
+      batch: writes.map(({ text }) => text).join(),
+      isCommitted: commitIndex >= sequence,
+      isCompacted: snapshotIndex >= sequence,
+    };
   });
-  return new Set(batches).size > 1;
+  const holders = honestReplicas.filter(({ batch, isCommitted }) => isCommitted || batch !== '');
+  return (
+    holders.length === 2 &&
+    holders.every(({ isCommitted, isCompacted }) => isCommitted && !isCompacted) &&
+    holders[0]?.batch !== holders[1]?.batch
+  );
 }
 
 export const bugScenario: BugScenario = { createScenario, isViolationVisible };
