@@ -45,6 +45,8 @@ export interface ZooBug {
   readonly symptom: Symptom;
   /** Whether the rule is about the terms or ballots of log entries, so that the story must show them. */
   readonly comparesEntryTerms?: true;
+  /** Whether the rule is about a leader's reads, so that the client must ask the leader itself. */
+  readonly isAboutLeaderReads?: true;
 }
 
 const PAPERS: Readonly<Record<ZooProtocol, Paper>> = {
@@ -165,6 +167,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
     guarantee: 'reads are up to date',
     faults: 'cuts',
     symptom: 'answers the last read',
+    isAboutLeaderReads: true,
   },
   {
     protocol: 'raft',
@@ -177,6 +180,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
     guarantee: 'reads are up to date',
     faults: 'successors',
     symptom: 'answers the last read',
+    isAboutLeaderReads: true,
   },
 ];
 
@@ -297,6 +301,7 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     guarantee: 'reads are up to date',
     faults: 'splitBrain',
     symptom: 'answers the last read',
+    isAboutLeaderReads: true,
   },
   {
     protocol: 'paxos',
@@ -310,6 +315,7 @@ const PAXOS_BUGS: readonly ZooBug[] = [
     guarantee: 'reads are up to date',
     faults: 'splitBrain',
     symptom: 'answers the last read',
+    isAboutLeaderReads: true,
   },
 ];
 

@@ -65,7 +65,7 @@ const SYMPTOM_SENTENCES: Readonly<Record<Symptom, RegExp>> = {
   'answers the last read': /^Without the rule, a client (reads|hears that x has no value)/,
 };
 
-describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol, faults, symptom, comparesEntryTerms }) => {
+describe.each(ZOO_BUGS)('$id', ({ id, rule, guarantee, protocol, faults, symptom, comparesEntryTerms }) => {
   const cachedRuns: Promise<FailingRun>[] = [];
   const getFailingRun = (i: number): Promise<FailingRun> =>
     (cachedRuns[i] ??=
@@ -141,6 +141,14 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol, faults, symptom, comp
           (write) => members.filter(({ log }) => log.some(({ text }) => text === write)).length,
         );
         expect(Math.max(...copyCounts), `seed ${seed}`).toBe(2);
+      });
+    }
+
+    if (symptom === 'answers the last read' && /^A (new )?leader /.test(rule)) {
+      test('lets a leader give the stale answer', async () => {
+        const { seed, lastStep, drawnSceneAt } = await getFailingRun(i);
+        const asked = drawnSceneAt(lastStep.atUs).members.find(({ id }) => id === lastStep.operations.at(-1)?.member);
+        expect(asked?.role, `seed ${seed}`).toBe('leader');
       });
     }
 

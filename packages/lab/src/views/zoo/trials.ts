@@ -2,6 +2,7 @@
 import { defined } from '@polder/core/internal';
 import { formatTrace, Run, type RunOptions, type RunReport, type Trace } from '@polder/core/simulation';
 import { createShrinkSearch } from '@polder/core/simulation/internal';
+import type { AnyRun } from '../../engine/recorder.ts';
 import { partitionGroups } from '../../ring/partition.ts';
 import type { Link } from '../../run/recording.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, type WriteIndexes } from './bug-scenario.ts';
@@ -47,7 +48,7 @@ const INVARIANTS_BY_GUARANTEE: { readonly [guarantee in Guarantee]: readonly str
 };
 
 export function runTrial(bugScenario: BugScenario, bug: ZooBug, seed: number): Trial {
-  const { report, isShowable } = playSeed(bugScenario, bug, seed, {});
+  const { report, isShowable } = playSeed(bugScenario, bug, seed, { record: bug.isAboutLeaderReads === true });
   return { seed, eventCount: report.events, isFailure: report.violation !== null, isSkipped: !isShowable };
 }
 
@@ -102,8 +103,19 @@ function playSeed(bugScenario: BugScenario, bug: ZooBug, seed: number, options: 
     hasEnoughMembers &&
     isExpectedInvariant &&
     isDrawable(report) &&
+    (bug.isAboutLeaderReads !== true || isLastReadAtLeader(run, report)) &&
     bugScenario.isViolationVisible(run, report, writeIndexes, bug);
   return { report, isShowable };
+}
+
+/** A follower that passes on its leader's stale answer looks as if it had answered from its own copy. */
+function isLastReadAtLeader({ simulation }: AnyRun, { history, trace }: RunReport): boolean {
+  const response = history.findLast(({ type, f }) => type === 'ok' && f === 'read');
+  const requestIndex = history
+    .filter(({ type }) => type === 'invoke')
+    .findLastIndex(({ index, process }) => process === response?.process && index < response.index);
+  const request = trace === null ? undefined : scriptOperations(trace)[requestIndex];
+  return request !== undefined && simulation.member(request.member).status()?.leads === true;
 }
 
 /** Whether every partition has at most two sides, which is all that the cluster diagram can show. */
