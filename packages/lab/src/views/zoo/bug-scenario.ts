@@ -5,7 +5,7 @@
 import type { RunReport } from '@polder/core/simulation';
 import type { AnyScenario, GetRecorder, Instrumentation } from '../../engine/engine.ts';
 import type { AnyRun, ProtocolAdapter } from '../../engine/recorder.ts';
-import { ZOO_BUGS, type ZooBug, type ZooProtocol } from './bugs.ts';
+import { describeMissingBug, findBug, isWellFormedBugId, ZOO_BUGS, type ZooBug, type ZooProtocol } from './bugs.ts';
 
 /** The log index of each value that a client writes. */
 export type WriteIndexes = Map<string, number>;
@@ -48,7 +48,7 @@ export function loadBugScenario({ protocol }: ZooBug): Promise<BugScenario> {
 
 /**
  * Looks up a zoo scenario by the name stored in a trace. Returns a scenario factory, or null if the name is unknown.
- * With `omitsBug`, the bug is not injected.
+ * With `omitsBug`, the bug is not injected. Throws an error with a message for the user if the quiz lacks the bug.
  */
 export async function findScenarioForTrace(
   name: string,
@@ -59,6 +59,8 @@ export async function findScenarioForTrace(
 } | null> {
   const runsUntilRead = name.endsWith(UNTIL_READ_SUFFIX);
   const bug = ZOO_BUGS.find((each) => scenarioName(each, runsUntilRead) === name);
+  const [, id = ''] = /^[a-z]+-zoo-(.+)$/.exec(name.replace(UNTIL_READ_SUFFIX, '')) ?? [];
+  if (isWellFormedBugId(id) && findBug(id) === undefined) throw new Error(describeMissingBug(id));
   if (bug === undefined) return null;
   const { createScenario, adapter } = await loadBugScenario(bug);
   // An empty ID matches no bug, so the scenario injects none.

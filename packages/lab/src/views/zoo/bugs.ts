@@ -376,6 +376,16 @@ export function findBug(id: string): ZooBug | undefined {
   return ZOO_BUGS.find((each) => each.id === id);
 }
 
+/** Returns the notice for a link to a bug that the quiz does not have. */
+export function describeMissingBug(id: string): string {
+  return `The bug ${id} is not in this game. To run it, use: polder zoo --bug ${id}`;
+}
+
+/** Whether this text has the form of a bug's ID, such as `s1-half-elects`. */
+export function isWellFormedBugId(text: string): boolean {
+  return text.length <= 80 && /^[a-z][a-z\d]*(-[a-z\d]+)+$/.test(text);
+}
+
 export function bugsOfProtocol(protocol: ZooProtocol): readonly ZooBug[] {
   return ZOO_BUGS.filter((each) => each.protocol === protocol);
 }

@@ -6,12 +6,15 @@
 
 import { computed, effect, type ReadonlySignal, signal, untracked } from '@preact/signals';
 import { getOtherRecording } from '../../comparison/other-run.ts';
+import { malformedLinkError } from '../../run/address.ts';
 import type { RunStore } from '../../run/store.ts';
 import { traceToSetup } from '../../run/trace-link.ts';
 import {
   bugsOfProtocol,
+  describeMissingBug,
   findBug,
   type Guarantee,
+  isWellFormedBugId,
   ZOO_BUGS,
   ZOO_PROTOCOLS,
   type ZooBug,
@@ -46,10 +49,22 @@ function disguise({ id }: ZooBug, seed: number): string {
     .toString(36);
 }
 
+const FAILING_RUN_PATTERN = /^([\w-]+)\.([01])\.(\d{1,9})\.([\d-]*)\.([\w-]*)$/;
+
+/**
+ * Parses the view state of a run whose bug the quiz lacks. Returns null for any other state. A secret bug has no ID
+ * here: only the run's trace names it, so the engine reports it.
+ */
+export function parseMissingBug(viewState: string): { readonly id: string | null } | null {
+  const [, id = '', secret] = FAILING_RUN_PATTERN.exec(viewState) ?? [];
+  if (parseFailingRun(viewState) !== null) return null;
+  if (isWellFormedBugId(id)) return { id };
+  return secret === '1' ? { id: null } : null;
+}
+
 /** Parses a failing run from the view state. Returns null if there is none. */
 export function parseFailingRun(viewState: string): FailingRun | null {
-  const [, id = '', secret, seed, receivers = '', guess = ''] =
-    /^([\w-]+)\.([01])\.(\d{1,9})\.([\d-]*)\.([\w-]*)$/.exec(viewState) ?? [];
+  const [, id = '', secret, seed, receivers = '', guess = ''] = FAILING_RUN_PATTERN.exec(viewState) ?? [];
   const bug = findBug(id) ?? ZOO_BUGS.find((each) => disguise(each, Number(seed)) === id);
   if (bug === undefined) return null;
   return {
@@ -155,6 +170,7 @@ export class Hunt {
   start(): () => void {
     const { failingRun, keyEvents } = this;
     const disposers = [
+      effect(() => this.#reportMissingBug()),
       effect(() => {
         // Opening a shared URL simulates only up to its timestamp, but finding the key events needs the whole run.
         if (failingRun.value !== null && keyEvents.value.length === 0 && this.#run.recording !== null)
@@ -182,6 +198,16 @@ export class Hunt {
       for (const dispose of disposers) dispose();
       this.search.stop();
     };
+  }
+
+  /** Says why a link leads to the list of bugs, and not to its run. */
+  #reportMissingBug(): void {
+    const run = this.#run;
+    const missingBug = parseMissingBug(run.viewState.value);
+    if (missingBug === null) return;
+    if (missingBug.id !== null) run.errorMessage.value = describeMissingBug(missingBug.id);
+    else if (run.setup.value.faultSource.startsWith('trace-') && run.scene.value !== null)
+      run.errorMessage.value = malformedLinkError('its bug does not match its run').message;
   }
 
   /** Offers the bugs of another protocol. */

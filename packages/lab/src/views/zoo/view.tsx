@@ -21,6 +21,7 @@ import {
   getHunt,
   type Hunt,
   parseFailingRun,
+  parseMissingBug,
   quizOptions,
 } from './hunt.ts';
 import { buildThumbnail, layOutSeedStrip, THUMBNAIL, type Thumbnail } from './pictures.ts';
@@ -31,7 +32,7 @@ import type { RunStep } from './steps.ts';
 export const view: View = { Sidebar, Stage, describeRun, canReadState };
 
 function canReadState(viewState: string): boolean {
-  return ZOO_PROTOCOLS.some((id) => id === viewState) || parseFailingRun(viewState) !== null;
+  return ZOO_PROTOCOLS.some((id) => id === viewState) || (parseFailingRun(viewState) ?? parseMissingBug(viewState)) !== null;
 }
 
 /** The ID of the form to which the list of bugs belongs. */

@@ -3,8 +3,9 @@ import { describe, expect, test } from 'vitest';
 import { findFailingRun, getBug } from '../../../test/views/zoo/failing.ts';
 import { toPlainText } from '../../ring/names.tsx';
 import { type Scene, sceneAt } from '../../run/scene.ts';
+import { findScenarioForTrace } from './bug-scenario.ts';
 import { ZOO_BUGS } from './bugs.ts';
-import { type FailingRun, formatFailingRun, formatHeadline, parseFailingRun, quizOptions } from './hunt.ts';
+import { type FailingRun, formatFailingRun, formatHeadline, parseFailingRun, parseMissingBug, quizOptions } from './hunt.ts';
 import { buildThumbnail, layOutSeedStrip } from './pictures.ts';
 import { findFirstFailure, Search, type SearchRequest, type SearchResponse, type SearchWorker } from './search.ts';
 import { findStepIndex } from './steps.ts';
@@ -239,6 +240,16 @@ describe('a link to a failing run', () => {
     }
     for (const malformed of ['', 'x', 'r0-unknown.1.2.0.', 's1-half-elects.1.-2.0.'])
       expect(parseFailingRun(malformed)).toBe(null);
+  });
+
+  test('names the command for a bug that the quiz lacks, even if the bug is secret', async () => {
+    expect(parseMissingBug('g1-counts-hints.0.12.1-3.')).toEqual({ id: 'g1-counts-hints' });
+    expect(parseMissingBug('1x2y3z.1.12.1-3.')).toEqual({ id: null });
+    for (const other of [formatFailingRun(FAILING_RUN), 'raft', 'g1-counts-hints', 'hints.0.12.1-3.'])
+      expect(parseMissingBug(other)).toBe(null);
+    await expect(findScenarioForTrace('raft-zoo-r2-acknowledged-before-durable-until-read', false)).rejects.toThrow(
+      /is not in this game\. To run it, use: polder zoo --bug r2-acknowledged-before-durable$/,
+    );
   });
 
   test('still parses in the legacy format, which has only the last request’s replica', () => {
