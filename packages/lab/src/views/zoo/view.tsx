@@ -32,7 +32,9 @@ import type { RunStep } from './steps.ts';
 export const view: View = { Sidebar, Stage, describeRun, canReadState };
 
 function canReadState(viewState: string): boolean {
-  return ZOO_PROTOCOLS.some((id) => id === viewState) || (parseFailingRun(viewState) ?? parseMissingBug(viewState)) !== null;
+  return (
+    ZOO_PROTOCOLS.some((id) => id === viewState) || (parseFailingRun(viewState) ?? parseMissingBug(viewState)) !== null
+  );
 }
 
 /** The ID of the form to which the list of bugs belongs. */

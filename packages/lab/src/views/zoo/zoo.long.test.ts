@@ -5,7 +5,14 @@ import { toPlainText } from '../../ring/names.tsx';
 import { type Scene, sceneAt } from '../../run/scene.ts';
 import { findScenarioForTrace } from './bug-scenario.ts';
 import { ZOO_BUGS } from './bugs.ts';
-import { type FailingRun, formatFailingRun, formatHeadline, parseFailingRun, parseMissingBug, quizOptions } from './hunt.ts';
+import {
+  type FailingRun,
+  formatFailingRun,
+  formatHeadline,
+  parseFailingRun,
+  parseMissingBug,
+  quizOptions,
+} from './hunt.ts';
 import { buildThumbnail, layOutSeedStrip } from './pictures.ts';
 import { findFirstFailure, Search, type SearchRequest, type SearchResponse, type SearchWorker } from './search.ts';
 import { findStepIndex } from './steps.ts';

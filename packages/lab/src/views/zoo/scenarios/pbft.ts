@@ -61,17 +61,19 @@ function createScenario(bug: ZooBug): AnyScenario {
 function isViolationVisible({ simulation }: AnyRun, { violation }: RunReport): boolean {
   if (violation?.rule !== 'Agreement') return true;
   const sequence = violation.details?.index ?? 0;
-  const honestReplicas = simulation.ids.filter((id) => id !== LIAR).map((id) => {
-    const member = simulation.member(id);
-    const { commitIndex = 0 } = engine.toMemberState?.({ ...member.status() }) ?? {};
-    const { snapshotIndex = sequence, entries = [] } = engine.readLog?.(member.process as object) ?? {};
-    const writes = entries.filter(({ index, text }) => Math.ceil(index) === sequence && text !== '');
-    return {
-      batch: writes.map(({ text }) => text).join(),
-      isCommitted: commitIndex >= sequence,
-      isCompacted: snapshotIndex >= sequence,
-    };
-  });
+  const honestReplicas = simulation.ids
+    .filter((id) => id !== LIAR)
+    .map((id) => {
+      const member = simulation.member(id);
+      const { commitIndex = 0 } = engine.toMemberState?.({ ...member.status() }) ?? {};
+      const { snapshotIndex = sequence, entries = [] } = engine.readLog?.(member.process as object) ?? {};
+      const writes = entries.filter(({ index, text }) => Math.ceil(index) === sequence && text !== '');
+      return {
+        batch: writes.map(({ text }) => text).join(),
+        isCommitted: commitIndex >= sequence,
+        isCompacted: snapshotIndex >= sequence,
+      };
+    });
   const holders = honestReplicas.filter(({ batch, isCommitted }) => isCommitted || batch !== '');
   return (
     holders.length === 2 &&
