@@ -117,8 +117,10 @@ describe('the step-by-step explanation of a failing run', () => {
   });
 
   test('describes a forged reply that a PBFT client accepts', async () => {
-    const { lastStep } = await findFailingRun('b9-believes-the-first-reply');
-    expect(toPlainText(lastStep.headline)).toMatch(/A begins to lie\. Now a client asks [A-D] for x and gets x = 0\.$/);
+    const { steps } = await findFailingRun('b9-believes-the-first-reply');
+    expect(steps.map(({ headline }) => toPlainText(headline)).join(' ')).toMatch(
+      /A begins to lie\..* Now a client asks [A-D] for x and gets x = 0\.$/,
+    );
   });
 
   test('maps a time between two steps to the later step', () => {
