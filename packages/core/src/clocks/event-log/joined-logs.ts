@@ -1,6 +1,7 @@
 /** Joins the event logs of several processes. Each file is parsed by itself, so it has its own format and line numbers. */
 import { PolderError } from '../../base/error.ts';
 import { EventTable } from './event-table.ts';
+import { findBodyStart } from './shiviz-header.ts';
 import type { ParsedTrace } from './shiviz-reader.ts';
 import { shiVizHeader } from './shiviz-writer.ts';
 
@@ -8,9 +9,6 @@ export interface LogFile {
   readonly name: string;
   readonly text: string;
 }
-
-/** The line with a ShiViz log's pattern, and the next, which has the delimiter of its traces. */
-const HEADER_LINES = /^.*\(\?<clock>.*(?:\r?\n.*)?/;
 
 type FileTrace = ParsedTrace & { readonly file: string };
 
@@ -48,7 +46,7 @@ export function joinLogs(files: readonly LogFile[], parseFile: (text: string) =>
 }
 
 function hasEvents({ text }: LogFile): boolean {
-  return text.replace(HEADER_LINES, '').trim() !== '';
+  return text.slice(findBodyStart(text)).trim() !== '';
 }
 
 function parseNamedFile(name: string, parseFile: () => ParsedTrace[]): ParsedTrace[] {

@@ -2,14 +2,13 @@
 import { PolderError } from '../../../base/error.ts';
 import { joinLogs, type LogFile } from '../../../clocks/event-log/joined-logs.ts';
 import { tableFromJsonValues } from '../../../clocks/event-log/json-events.ts';
+import { hasPatternLine } from '../../../clocks/event-log/shiviz-header.ts';
 import type { ShiVizPatterns } from '../../../clocks/event-log/shiviz-pattern.ts';
 import { checkTrace, type ParsedTrace, parseShiViz, type Trace } from '../../../clocks/event-log/shiviz-reader.ts';
 import { parseJsonValues } from './json-values.ts';
 
 /** Matches a line that begins a JSON object, an array of objects, or an empty array. */
 const JSON_START = /^[ \t]*(?:\[\s*[{\]]|\{\s*")/m;
-/** Matches a ShiViz pattern in the first line. */
-const SHIVIZ_HEADER = /^.*\(\?<clock>/;
 /** Matches a process name before its clock. In JSON, a word in that place is a key with its colon, or only punctuation. */
 const SHIVIZ_CLOCK_LINE = /^(?:\d+ )?(?![[\]},]+ )(?:[^\s"]+|"[^\s"]+") \{/m;
 
@@ -26,7 +25,7 @@ export function readEventLogs(source: string | readonly LogFile[], patterns: Par
 
 /** Whether the text is JSON. The start alone cannot tell, because an event's text in a ShiViz log may be JSON too. */
 function isJsonLog(text: string): boolean {
-  return JSON_START.test(text) && !SHIVIZ_HEADER.test(text) && !SHIVIZ_CLOCK_LINE.test(text);
+  return JSON_START.test(text) && !hasPatternLine(text) && !SHIVIZ_CLOCK_LINE.test(text);
 }
 
 /** Throws, with the line number, if the text has anything other than events. */
