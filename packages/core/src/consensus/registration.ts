@@ -1,5 +1,6 @@
 import { unreachable } from '../base/assert.ts';
 import { bool, type FieldSerializer, SerializableState, sortedMap, sortedSet, varint } from './codecs.ts';
+import { countRequiredBindings } from './registration-quorum.ts';
 import type { WriteSequenceNumber } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
@@ -67,12 +68,7 @@ export class Registration<Message extends { readonly type: string }> extends Ser
 
   /** The number of other members that must bind this directory. */
   get requiredAcks(): number {
-    const peerCount = this.#options.initialPeers().length;
-    // The cluster tolerates up to `maxWiped` wiped members. Any two quorums of this size share at least that many
-    // peers. A member that registers twice was itself wiped, which leaves at most `maxWiped - 1` wiped peers. So at
-    // least one shared peer remembers the first binding.
-    const maxWiped = Math.floor(peerCount / 2);
-    return Math.floor((peerCount + maxWiped + 1) / 2);
+    return countRequiredBindings(this.#options.initialPeers().length);
   }
 
   /**

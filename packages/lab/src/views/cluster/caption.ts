@@ -7,12 +7,14 @@
  * in `test/views/claims`.
  */
 
+import { countRequiredBindings } from '@polder/core/internal';
 import { type SentenceParts, toPlainText } from '../../ring/names.tsx';
 import { findQuorumSide } from '../../ring/partition.ts';
 import type { Narration } from '../../run/playback-speed.ts';
 import { countUntil, type LogEntry, latestAt, type Recording } from '../../run/recording.ts';
 import { findLeader, isByzantineProtocol, isCut, type Scene, type SceneMember, termName } from '../../run/scene.ts';
 import { capitalize } from '../capitalize.ts';
+import { isSaved, toEntryText } from './client-writes.ts';
 import { describeLeaderlessPbft } from './pbft-caption.ts';
 import {
   type Caption,
@@ -31,24 +33,21 @@ const ANNOUNCEMENT_US = 30_000;
 /** Marks the pending writes that are stuck at a member: neither saved, nor in the log of a leader that has a quorum. */
 export function withPendingWrites(scene: Scene, recording: Recording | null): Scene {
   if (recording === null) return scene;
-  const { history, markers, faults } = recording;
+  const { history, faults } = recording;
   const count = countUntil(history, scene.atUs, ({ time }) => time);
   const latestByClient = new Map(
     history.slice(Math.max(0, count - RECENT_EVENTS), count).map((event) => [event.process, event]),
   );
   const leader = findLeader(scene);
-  const stuckWrites = [...latestByClient.values()].flatMap(({ type, f, key, value, time, member }) => {
-    if (type !== 'invoke' || f !== 'write') return [];
-    const text = `${key}=${JSON.stringify(value)}`;
-    const isSinceInvocation = ({ atUs }: { readonly atUs: number }): boolean => atUs >= time && atUs <= scene.atUs;
-    const isSaved = markers.some((each) => each.type === 'saved' && each.text === text && isSinceInvocation(each));
+  const stuckWrites = [...latestByClient.values()].flatMap((event) => {
+    const { type, f, time, member } = event;
+    if (type !== 'invoke' || f !== 'write' || isSaved(event, recording, scene.atUs)) return [];
+    const text = toEntryText(event);
     // A client may still wait for a member that has restarted, and has thus forgotten the request.
     const isForgotten = faults.some(
-      (each) => each.fault.type === 'restart' && each.fault.member === member && isSinceInvocation(each),
+      ({ fault, atUs }) => fault.type === 'restart' && fault.member === member && atUs >= time && atUs <= scene.atUs,
     );
-    return isSaved || isForgotten || leader?.log.some((entry) => entry.text === text) === true
-      ? []
-      : [{ member, text }];
+    return isForgotten || leader?.log.some((entry) => entry.text === text) === true ? [] : [{ member, text }];
   });
   const members = scene.members.map((member) => {
     const pendingWrite = stuckWrites.find((write) => write.member === member.id)?.text;
@@ -73,16 +72,16 @@ export function buildCaption(plainScene: Scene, recording: Recording): Caption {
 }
 
 /** Mentions the last write if its client has given up, until the write is saved after all, or the next fault comes. */
-function describeAbandonedWrite({ atUs }: Scene, { history, faults, markers }: Recording): SentenceParts {
+function describeAbandonedWrite({ atUs }: Scene, recording: Recording): SentenceParts {
+  const { history, faults } = recording;
   const count = countUntil(history, atUs, ({ time }) => time);
   const events = history.slice(Math.max(0, count - RECENT_EVENTS), count);
   const write = events.findLast(({ type, f }) => type === 'invoke' && f === 'write');
   const end = events.find(({ process, index }) => process === write?.process && index > write.index);
   if (write === undefined || end === undefined || end.type === 'ok') return [];
-  const text = `${write.key}=${JSON.stringify(write.value)}`;
-  const isSaved = markers.some((marker) => marker.type === 'saved' && marker.text === text && marker.atUs <= atUs);
   const isOldNews = (latestAt(faults, atUs)?.atUs ?? 0) > end.time;
-  return isSaved || isOldNews ? [] : [` The client has given up on ${formatWrite(text)}, which is not saved.`];
+  if (isOldNews || isSaved(write, recording, atUs)) return [];
+  return [` The client has given up on ${formatWrite(toEntryText(write))}, which is not saved.`];
 }
 
 function describeCluster(scene: Scene, recording: Recording): Caption {
@@ -102,14 +101,13 @@ function describeCluster(scene: Scene, recording: Recording): Caption {
   );
 }
 
-/** Returns null unless a side has a majority, but is too small for its new members to register (`registration.ts` in core). */
+/** Returns null unless a side has a majority, but is too small for its new members to register. */
 function describeBlockedStart(scene: Scene): Caption | null {
   const { members, quorumSize } = scene;
   const side = findQuorumSide(scene) ?? [];
   const running = members.filter(({ id, up }) => up && side.includes(id));
   const newMembers = running.filter(({ isNew }) => isNew);
-  const peerCount = members.length - 1;
-  const requiredPeers = Math.floor((peerCount + Math.floor(peerCount / 2) + 1) / 2);
+  const requiredPeers = countRequiredBindings(members.length - 1);
   const hasEnoughVoters = running.length - newMembers.length >= quorumSize;
   if (running.length === 0 || running.length > requiredPeers || hasEnoughVoters) return null;
   const waitingWrite = describeWaitingWrite(members);

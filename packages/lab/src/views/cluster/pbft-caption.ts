@@ -3,6 +3,7 @@ import type { SentenceParts } from '../../ring/names.tsx';
 import { findQuorumSide } from '../../ring/partition.ts';
 import type { Recording } from '../../run/recording.ts';
 import type { Scene } from '../../run/scene.ts';
+import { isSaved, toEntryText } from './client-writes.ts';
 import { type Caption, describeIsolation, describeWaitingWrite, formatWrite, NUMBER_WORDS } from './words.ts';
 
 /** A quorum of the replicas must be running, and no leader may have a quorum. */
@@ -35,7 +36,8 @@ export function describeLeaderlessPbft(scene: Scene, recording: Recording): Capt
 }
 
 /** Asks for a write only if the visitor has made none since the last fault, and none is pending. */
-function describeWrites({ members, atUs }: Scene, { history, faults, markers }: Recording): SentenceParts {
+function describeWrites({ members, atUs }: Scene, recording: Recording): SentenceParts {
+  const { history, faults } = recording;
   const waitingWrite = describeWaitingWrite(members);
   if (waitingWrite !== null) return [' ', ...waitingWrite];
   const faultAtUs = faults.findLast((fault) => fault.atUs <= atUs)?.atUs ?? 0;
@@ -44,7 +46,5 @@ function describeWrites({ members, atUs }: Scene, { history, faults, markers }: 
   const lastWrite = writes.at(-1);
   const isPending = events.length < 2 * writes.length;
   if (lastWrite === undefined || (lastWrite.time < faultAtUs && !isPending)) return [' Write something.'];
-  const text = `${lastWrite.key}=${JSON.stringify(lastWrite.value)}`;
-  const isSaved = markers.some((marker) => marker.type === 'saved' && marker.text === text && marker.atUs <= atUs);
-  return isSaved ? [` ${formatWrite(text)} is saved.`] : [];
+  return isSaved(lastWrite, recording, atUs) ? [` ${formatWrite(toEntryText(lastWrite))} is saved.`] : [];
 }
