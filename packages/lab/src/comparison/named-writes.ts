@@ -32,12 +32,15 @@ export function markLost(scene: Scene, text: string, onlyMember?: number): Scene
   return { ...scene, members };
 }
 
+/** Abbreviates a term or ballot, as in `t2` or `b7`. */
+export function formatTerm(scene: Scene, term: number): string {
+  return `${termName(scene)[0]}${term}`;
+}
+
 /** Draws the selected entries with their term or ballot, such as `x=1 t2` or `x=1 b7`. */
 export function showEntryTerms(scene: Scene, isSelected: (entry: LogEntry) => boolean): Scene {
-  const [initial] = termName(scene);
-  return mapEntries(scene, (entry) =>
-    isSelected(entry) ? { ...entry, isNamed: true, label: `${entry.text} ${initial}${entry.term}`.trim() } : entry,
-  );
+  const toLabel = ({ text, term }: LogEntry): string => `${text} ${formatTerm(scene, term)}`.trim();
+  return mapEntries(scene, (entry) => (isSelected(entry) ? { ...entry, isNamed: true, label: toLabel(entry) } : entry));
 }
 
 function mapEntries(

@@ -4,6 +4,7 @@
  */
 
 import type { TracedViolation } from '@polder/core/simulation';
+import { formatTerm } from '../../comparison/named-writes.ts';
 import type { SentenceParts } from '../../ring/names.tsx';
 import { partitionGroups } from '../../ring/partition.ts';
 import { type ClientOperation, formatKeyValue, listOperations } from '../../run/client-operations.ts';
@@ -161,8 +162,8 @@ function addEntryTerms(recording: Recording, steps: readonly RunStep[]): RunStep
       ({ index, term }) => index <= (lost?.index ?? 0) && term < successor.term,
     );
     if (lost === undefined || rival === undefined) return step;
-    const name = termName(sceneAt(recording, atUs, 0));
-    const from = ({ term }: LogEntry): string => `from ${name} ${term} (${name[0]}${term})`;
+    const scene = sceneAt(recording, atUs, 0);
+    const from = ({ term }: LogEntry): string => `from ${termName(scene)} ${term} (${formatTerm(scene, term)})`;
     const rivalText = rival.text === '' ? 'an empty entry' : formatWrite(rival.text);
     const detail = [
       successor.member,
