@@ -5,7 +5,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { formatAddress, malformedLinkError, parseAddress } from '../run/address.ts';
 import { enterView } from '../run/enter-view.ts';
 import { rememberScenario } from '../run/own-scenario.ts';
-import { setupTitle } from '../run/setup.ts';
+import { hasPlannedFaults, setupTitle } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
 import { getPublicUrl, isOwnScenario } from '../save/shareable-link.ts';
 import { PlaybackControls } from '../strip/playback-controls.tsx';
@@ -105,11 +105,11 @@ function leaveView(run: RunStore, { id, hasRun }: ViewEntry): void {
   rememberView(id, { link, isPlaying: run.isPlaying.value, isOwnRun: run.openedFromLinkAtUs.value === null });
 }
 
-/** Leads to a view as the user has left it. But a run with faults of its own goes along to Traces, which explains it. */
-function linkTo(run: RunStore, view: string): string {
+/** Leads to a view as the user has left it, unless it `opensFaultyRun` and has not shown the page's run yet. */
+function linkTo(run: RunStore, { id: view, opensFaultyRun }: ViewEntry): string {
   const link = leftViews[view]?.link ?? '';
   const runLink = formatAddress({ view, plan: run.plan, atUs: null, selection: '', runHash: '', viewState: '' });
-  const bringsRun = view === 'runs' && run.plan.setup.faultSource !== 'none' && !link.startsWith(`${runLink}&at`);
+  const bringsRun = opensFaultyRun && hasPlannedFaults(run.plan.setup) && !link.startsWith(`${runLink}&at`);
   return bringsRun || link === '' ? `#${view}` : link;
 }
 
@@ -223,11 +223,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
   };
   return (
     <header>
-      <a
-        class="brand"
-        href={view === DEFAULT_VIEW ? `#${view.id}` : linkTo(run, DEFAULT_VIEW.id)}
-        aria-label="Polder lab"
-      >
+      <a class="brand" href={view === DEFAULT_VIEW ? `#${view.id}` : linkTo(run, DEFAULT_VIEW)} aria-label="Polder lab">
         <Logo />
         <span>Polder</span>
       </a>
@@ -281,7 +277,7 @@ function ViewMenu({ run, view }: HeaderProps): JSX.Element {
         {listedViews.map(({ id, name }) => (
           <a
             key={id}
-            href={id === view.id ? `#${id}` : linkTo(run, id)}
+            href={id === view.id ? `#${id}` : linkTo(run, findViewEntry(id))}
             aria-current={id === view.id ? 'page' : undefined}
             onClick={(event) => {
               // The bare link leads to the list of lessons or bugs, but would discard the state of another view.

@@ -48,6 +48,8 @@ export interface ViewEntry {
    * Whether the view shows a real cluster. The simulated run is then paused, and omitted from the header and the URL.
    */
   readonly isLive?: boolean;
+  /** Whether the view opens the page's run in place of its own content, if that run `hasPlannedFaults`. */
+  readonly opensFaultyRun?: boolean;
 }
 
 export const VIEWS: readonly ViewEntry[] = [
@@ -79,6 +81,7 @@ export const VIEWS: readonly ViewEntry[] = [
     load: async () => (await import('../views/runs/view.tsx')).view,
     isListed: true,
     hasRun: true,
+    opensFaultyRun: true,
   },
   {
     id: 'levels',

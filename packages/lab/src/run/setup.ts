@@ -49,6 +49,11 @@ export type Variant = (typeof VARIANTS)[number];
 
 export const DEFAULT_SETUP: Setup = { protocol: 'raft', members: 5, seed: 14, faultSource: 'none' };
 
+/** Whether the run's faults come from a search or a trace, and not only from the user. */
+export function hasPlannedFaults({ faultSource }: Setup): boolean {
+  return faultSource !== 'none';
+}
+
 export function setupTitle({ protocol, scenario }: Pick<Setup, 'protocol' | 'scenario'>): string {
   return scenario ?? PROTOCOLS[protocol].name;
 }

@@ -9,6 +9,7 @@ import { ActionButton } from '../../page/action-button.tsx';
 import { reportLoadFailure } from '../../page/load-failure.ts';
 import type { View, ViewProps } from '../../page/views.ts';
 import { formatAddress } from '../../run/address.ts';
+import { hasPlannedFaults } from '../../run/setup.ts';
 import type { RunStore } from '../../run/store.ts';
 import type { FileViewer } from './files.ts';
 import { createReplayRequest, currentPlan, fileViewer as viewer } from './open-files.ts';
@@ -73,8 +74,7 @@ async function openInitialFile(run: RunStore): Promise<void> {
     return openExample(viewer, viewState);
   }
   const planKey = formatAddress({ view: '', plan: run.plan, atUs: null, selection: '', runHash: '', viewState });
-  const setup = run.setup.peek();
-  const isWorthOpening = setup.faultSource !== 'none' || run.recording?.endReason?.violation != null;
+  const isWorthOpening = hasPlannedFaults(run.setup.peek()) || run.recording?.endReason?.violation != null;
   if (!isWorthOpening || planKey === lastOpenedKey) {
     const isIdle = viewer.progress.peek() === null && viewer.errorMessage.peek() === '';
     if (viewer.openedFile.peek() === null && isIdle) await openExample(viewer, 'stale-read');
