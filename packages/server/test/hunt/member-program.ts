@@ -89,7 +89,7 @@ function damageFile(dataDirectory, kind) {
 }
 
 /** Does once a second what the manual asks of an operator, and the damage that the oracle has ordered. */
-function supervise(placement, { dataDirectory, quotaBytes }) {
+function supervise(placement, { dataDirectory, quotaBytes, members }) {
   const folder = oracle.deleteWhileRunning[name];
   delete oracle.deleteWhileRunning[name];
   // A sync of a deleted file succeeds.
@@ -105,7 +105,8 @@ function supervise(placement, { dataDirectory, quotaBytes }) {
   const isBlocked = isSuspect && oracle.lostHosts.size > 0 && !oracle.lostHosts.has(name);
   blockedChecks = oracle.isHealed && isBlocked ? blockedChecks + 1 : 0;
   trustLog ||= blockedChecks === TRUST_AFTER_CHECKS;
-  if (isRemoved || needsRestart || blockedChecks === TRUST_AFTER_CHECKS) void member.close();
+  const hasOldList = members.length < listMembers(placement).length;
+  if (isRemoved || needsRestart || hasOldList || blockedChecks === TRUST_AFTER_CHECKS) void member.close();
 }
 
 /** Resolves with the error that stopped the member, or with null. */
@@ -123,6 +124,14 @@ function serve(placement, options) {
   });
 }
 
+/** A single founder may add members only once it has restarted with a list that names them. */
+function listMembers({ id, backup }) {
+  if (id !== undefined) return [toAddresses(name, id)];
+  const founderCount = backup === undefined ? config.founderCount : 3;
+  const listed = founderCount === 1 && oracle.isFormed ? HOSTS : HOSTS.slice(0, founderCount);
+  return listed.map((host, i) => toAddresses(host, i + 1));
+}
+
 async function runPlacement(placement) {
   const dataDirectory = `/data/${placement.directory}`;
   try {
@@ -133,11 +142,9 @@ async function runPlacement(placement) {
   delete oracle.damageAtStart[name];
   const isRestored = placement.backup !== undefined;
   if (isRestored && !existsSync(dataDirectory)) await restore(placement.backup, dataDirectory);
-  const founders = HOSTS.slice(0, isRestored ? 3 : config.founderCount).map((host, i) => toAddresses(host, i + 1));
   const error = await serve(placement, {
-    ...(placement.id === undefined
-      ? { members: founders }
-      : { join: true, members: [toAddresses(name, placement.id)] }),
+    members: listMembers(placement),
+    ...(placement.id !== undefined && { join: true }),
     ...config.memberOptions,
     // After the faults, the operator raises the quota.
     ...(oracle.isHealed && { quotaBytes: undefined }),

@@ -79,6 +79,11 @@ test('without autoTransfer, a slow leader stays and slows everybody', async () =
   expect((await play(createSlowMember(['leader'], config), 1)).violation).toMatchObject({ rule: 'Latency' });
 });
 
+test('a single founder grows once it has restarted with a longer list', async () => {
+  const scenario = createAimedFaults(undefined, { founderCount: 1, minVoters: 1, busyForUs: 0, recipes: [] });
+  expect((await run(scenario, { seeds: seedCount({ sample: 1, full: 5 }) })).violations).toEqual([]);
+});
+
 test('a seed replays identically', async () => {
   expect((await play(aimedFaults, 1)).hash).toBe((await play(aimedFaults, 1)).hash);
 });
